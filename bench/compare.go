@@ -19,7 +19,7 @@ const (
 	longBursts = 7
 	bursts     = 9
 
-	// A baseline drops out if, in each figure, another one has beaten it by qualifyingMargin in all qualifying rounds.
+	// A baseline drops out if, in each metric, another one has beaten it by qualifyingMargin in all qualifying rounds.
 	qualifyingRounds = 2
 	qualifyingMargin = 1.05
 )
@@ -29,7 +29,7 @@ type role uint8
 
 const (
 	baseline role = iota // the row shows the ratio to the best of these
-	subject              // the row shows its figure; always the first side
+	subject              // the row shows its metric; always the first side
 	earlier              // an older build in the place of the subject
 )
 
@@ -91,15 +91,15 @@ type metric struct {
 // metrics are the results of one side in one round. All sides and rounds of a measurement return the same kinds.
 type metrics []metric
 
-// gain is a figure that should be high.
+// gain is a metric that should be high.
 func gain(what string, value float64, unit string) metric { return metric{what, value, unit, true} }
 
-// cost is a figure that should be low.
+// cost is a metric that should be low.
 func cost(what string, value float64, unit string) metric { return metric{what, value, unit, false} }
 
 func requestRate(perSecond float64) metric { return gain("", perSecond, "requests/s") }
 
-// beats reports whether the figure is better than another by more than a factor.
+// beats reports whether the metric is better than another by more than a factor.
 func (f metric) beats(other metric, factor float64) bool {
 	if f.higherIsBetter {
 		return f.value > other.value*factor
@@ -107,10 +107,10 @@ func (f metric) beats(other metric, factor float64) bool {
 	return f.value*factor < other.value
 }
 
-// series has the figures of one side in each round.
+// series has the metrics of one side in each round.
 type series []metrics
 
-// compare measures the sides in turn, and adds a row for each figure. What measure starts ends when it returns.
+// compare measures the sides in turn, and adds a row for each metric. What measure starts ends when it returns.
 func (r *run) compare(title string, rounds int, sides []*side, measure func(*side) metrics) {
 	results, out := make([]series, len(sides)), make([]bool, len(sides))
 	for round := range r.repeats(rounds) {
@@ -148,7 +148,7 @@ func (r *run) repeats(rounds int) int {
 	return cmp.Or(r.rounds, rounds)
 }
 
-// outclassed reports whether a side is a baseline that has clearly lost to another one in each figure.
+// outclassed reports whether a side is a baseline that has clearly lost to another one in each metric.
 func outclassed(sides []*side, results []series, index int) bool {
 	for k := range results[index][0] {
 		lost := false

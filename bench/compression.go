@@ -116,7 +116,7 @@ func compressionSpeed(r *run) {
 		return metrics{percentile("GET p99", &r.send(l).Hist, 99)}
 	})
 	r.prepare(compressing, func(s *side) {
-		// A low limit hurries the server, which evicts nothing.
+		// A low limit makes compression urgent for the server, which evicts nothing.
 		r.do(s.srv, "CONFIG", "SET", "value-compression", "yes", "maxmemory", fmt.Sprint(80*r.size(keys)))
 		r.await(func() bool { return r.compressedKeys(s.srv) >= r.size(keys-hotKeys)*99/100 })
 		r.do(s.srv, "CONFIG", "SET", "maxmemory", "0")
@@ -129,7 +129,7 @@ func compressionSpeed(r *run) {
 	r.compareRate("SET of hot keys", own, []string{"SET", "key:" + drive.Random, data.words(0)[0]}, 16, hotKeys)
 
 	for _, s := range compressing {
-		limit := fmt.Sprint(r.info(s.srv, "memory").Number("used_memory") * 11 / 10) // no room to expand what is read
+		limit := fmt.Sprint(r.info(s.srv, "memory").Number("used_memory") * 11 / 10) // no free memory to expand what is read
 		r.do(s.srv, "CONFIG", "SET", "maxmemory", limit)
 		s.Flags = []string{"--value-compression", "yes", "--maxmemory", limit}
 	}

@@ -30,7 +30,7 @@ func (r *run) cpu(servers ...*launch.Server) (seconds float64) {
 }
 
 // cpuAfterLoad returns the CPU seconds that some servers have used when they have done the work that a load has left behind. Lazy free has
-// a counter; rehashing, defragmentation and eviction show as CPU time. If a server has no such work, the wait adds nothing to its figure.
+// a counter; rehashing, defragmentation and eviction show as CPU time. If a server has no such work, the wait adds nothing to its result.
 func (r *run) cpuAfterLoad(servers ...*launch.Server) (seconds float64) {
 	used := make([]float64, len(servers))
 	r.parallel(len(servers), func(i int) {

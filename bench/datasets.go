@@ -21,7 +21,7 @@ import (
 )
 
 // The data of the sections about value compression. Real ones come from packages, which are fetched into the user's cache directory
-// when they are first needed. They are small, so their values are repeated under other keys. That does not flatter the figures: a
+// when they are first needed. They are small, so their values are repeated under other keys. That does not flatter the results: a
 // dictionary takes only what four different values share (data/compress), so it cannot learn a repeated value.
 
 // dataset makes the words after the key of the command that stores value number n.

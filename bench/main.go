@@ -6,7 +6,7 @@
 //	make bench BENCHFLAGS='-run ^tls$ -earlier OLD_BINARY -page='
 //
 // A section (sections.go) is one table. Its function starts servers and calls compare (compare.go), which measures them in turn and
-// makes a row of each figure. The table replaces the text between its markers as soon as it is complete (page.go), and the chart is
+// makes a row of each metric. The table replaces the text between its markers as soon as it is complete (page.go), and the chart is
 // drawn from the page (chart.go). A section that fails or times out keeps its old table, and the others still run.
 //
 // Packages load and steady send requests, package launch starts servers, and package proc reads what they use.

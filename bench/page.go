@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// row is a line of a table. It has no figure of the baseline, because the quotient of two medians can contradict the median of
+// row is a line of a table. It has no value of the baseline, because the quotient of two medians can contradict the median of
 // paired ratios.
 type row struct {
 	title, unit    string

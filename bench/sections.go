@@ -11,7 +11,7 @@ import (
 type section struct {
 	name    string // also in the markers of the table
 	seconds int    // usual duration on two cores, with -earlier
-	quiet   bool   // other programs would distort its figures
+	quiet   bool   // other programs would distort its results
 	measure func(*run)
 }
 

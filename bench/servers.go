@@ -27,7 +27,7 @@ func (r *run) own(srv *launch.Server, err error) *launch.Server {
 	return srv
 }
 
-// warn prints an error of a cleanup, which spoils no figure.
+// warn prints an error of a cleanup, which spoils no result.
 func warn(err error) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)

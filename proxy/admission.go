@@ -46,7 +46,7 @@ func (s *session) admit(r *rule, args [][]byte) verdict {
 	case closes && r.way == refused:
 		s.refuseBad(r, r.why)
 		return dealtWith
-	case s.user != nil && s.lacksRight(r, args):
+	case s.user != nil && s.lacksPermission(r, args):
 		return dealtWith
 	case s.layout.policy != nil:
 		if v := s.withinPolicy(s.layout.policy, r, args); v != admitted {
@@ -106,8 +106,8 @@ func (s *session) refuse(r *rule, text string) {
 // errSelectInTxn is needed because a queued SELECT may fail at the server, so the database of the next commands is not known.
 const errSelectInTxn = "-ERR SELECT inside MULTI is not supported for a proxy user that is restricted to databases"
 
-// lacksRight refuses a request that the ACL file forbids to the client's user, and reports whether it did.
-func (s *session) lacksRight(r *rule, args [][]byte) bool {
+// lacksPermission refuses a request that the ACL file forbids to the client's user, and reports whether it did.
+func (s *session) lacksPermission(r *rule, args [][]byte) bool {
 	limits := s.user.Limits()
 	if limits == nil {
 		return false

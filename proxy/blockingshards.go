@@ -196,7 +196,7 @@ func (j *job) take(r *rule, sources []source, t *timeout, first bool) (reply []b
 }
 
 // takeFrom returns the reply of one source, or nil if the request is a blocking one and the source's master is unavailable. If a reply
-// is lost that may have had an element, the connection ends after this look at the sources.
+// is lost that may have had an element, the connection ends after this check of the sources.
 func (j *job) takeFrom(r *rule, s source, t *timeout) []byte {
 	e := newSubrequest(s.key, r.reads, s.take...)
 	if !t.blocks() {

@@ -105,7 +105,7 @@ func (s *session) fetch(read *cache.Read, r *rule, in []byte, from, to int) bool
 	return true
 }
 
-// addCacheFields adds the figures to the proxy's section of INFO.
+// addCacheFields adds the cache's stats to the proxy's section of INFO.
 func addCacheFields(s *section, f *cache.Stats) {
 	add := func(name string, n int64) { s.set("cache_"+name, strconv.FormatInt(n, 10)) }
 	add("hits", f.Hits)

@@ -27,7 +27,7 @@
 //	inside of a node  node, nodefastpath: the same proxy on the event loops of a cluster node, behind cluster-plain-port
 //
 // Who may call what: New, Listen and Start one after the other; Reload, Report and Close at any time afterwards. Everything else runs
-// on the event loops. Bequest, Inherit, Dismiss and Receive let another process take over (handover.go).
+// on the event loops. ListenersForSuccessor, Inherit, Dismiss and Receive let another process take over (handover.go).
 //
 //  1. A request that may change data is sent again only if its server has certainly not executed it. Blocking commands
 //     have their own rule (blockingfailover.go).

@@ -183,7 +183,7 @@ func TestSortKeepsToTheKeysOfItsUser(t *testing.T) {
 	c.want("SORT shop:l BY nosort", "1", "SORT shop:l LIMIT 0 1", "1")
 }
 
-// No client keeps its connection through a reload that would give it more rights, or a database that is not the pool's.
+// No client keeps its connection through a reload that would give it more permissions, or a database that is not the pool's.
 func TestReloadGivesNoPermissions(t *testing.T) {
 	const shop = "user shop on >s ~shop:* +@all"
 	s := servertest.Start(t, shop)

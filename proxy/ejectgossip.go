@@ -183,7 +183,7 @@ func (pool *Pool) gossipAt(ctx context.Context, name string) {
 }
 
 // gossipFor returns the master with a name, or nil; the request that is to be sent to it now; and a channel that is closed when the
-// proxy has news.
+// proxy has an update.
 func (pool *Pool) gossipFor(name string) (s *server, request []string, changed <-chan struct{}) {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()

@@ -184,7 +184,7 @@ func (pool *Pool) beginWith(e move.Entry) {
 	pool.layout = pool.lay()
 }
 
-// Inherit gives a proxy that does not listen yet what Bequest has returned in another process. The sockets belong to the proxy.
+// Inherit gives a proxy that does not listen yet what ListenersForSuccessor has returned in another process. The sockets belong to the proxy.
 func (p *Proxy) Inherit(sockets []int, lastID uint64) {
 	p.net.Inherit(sockets)
 	p.clientIDs.Store(lastID)

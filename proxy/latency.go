@@ -31,7 +31,7 @@ func (j *job) record(r *rule, args [][]byte, since int64) {
 // latencyKey names a histogram.
 type latencyKey struct{ server, command string }
 
-// latencies returns the histograms of all event loops, merged, and their keys in order. byServer keeps those of the servers apart.
+// latencies returns the histograms of all event loops, merged, and their keys in order. byServer keeps those of the servers separate.
 // It returns nothing if the client is gone.
 func (j *job) latencies(byServer bool) (keys []latencyKey, all map[latencyKey]*hist.Histogram) {
 	merged := map[latencyKey]*hist.Histogram{}

@@ -11,7 +11,7 @@ import (
 	"kvorum/proxy/stats"
 )
 
-// PoolStats are the figures of a pool, summed over all event loops.
+// PoolStats are the metrics of a pool, summed over all event loops.
 type PoolStats struct {
 	Name                          string
 	Clients, Waiting, Subscribers int   // all clients now; clients that wait for keys or replicas; clients with subscriptions
@@ -25,7 +25,7 @@ type PoolStats struct {
 	Cache                         *cache.Stats               // nil if the pool has no cache of replies
 }
 
-// ServerStats are the figures of a server of a pool.
+// ServerStats are the metrics of a server of a pool.
 type ServerStats struct {
 	Address      string
 	Replica      bool
@@ -33,7 +33,7 @@ type ServerStats struct {
 	stats.Server      // counters; Name is empty
 }
 
-// Stats returns the figures of all pools, as of now. Any goroutine may call it after Start; it waits for the event loops.
+// Stats returns the stats of all pools, as of now. Any goroutine may call it after Start; it waits for the event loops.
 func (p *Proxy) Stats() (all []*PoolStats) {
 	for _, pool := range p.allPools() {
 		f := pool.sharedStats()
@@ -71,7 +71,7 @@ func (pool *Pool) sharedStats() *PoolStats {
 	return f
 }
 
-// addStats adds the figures of the event loop, which calls it.
+// addStats adds the stats of the event loop, which calls it.
 func (b *loopPool) addStats(f *PoolStats) {
 	b.eachClient(func(s *session) {
 		f.Clients++

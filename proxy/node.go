@@ -13,8 +13,8 @@ import (
 // Node is the proxy inside of a node of a cluster, behind the node's plain port. It has one pool, the node's cluster, and runs on the
 // event loops of the server, which listens, admits clients, and passes on the events of the connections that belong to the Node.
 //
-//	client ─► Guest ─┬─ own keys ─► the server executes the requests directly
-//	                 └─ session ──► connections to all masters, the node itself among them
+//	client ─► LocalClient ─┬─ own keys ─► the server executes the requests directly
+//	                       └─ session ──► connections to all masters, the node itself among them
 type Node struct {
 	handler // gets the events of the connections for which Owns holds, and every Tick
 	pool    *Pool

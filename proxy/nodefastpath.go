@@ -45,7 +45,7 @@ type LocalClient struct {
 	writes  bool             // a request of the newest run may change data
 }
 
-// Welcome returns the Guest for a new connection, whose Data is its Host.
+// Welcome returns the LocalClient for a new connection, whose Data is its Host.
 func (n *Node) Welcome(c *netloop.Conn) *LocalClient {
 	s := newSession(n.pool.loopPools[c.Loop().ID], c)
 	s.welcome()
@@ -256,7 +256,7 @@ func (g *LocalClient) Keep(requests []byte) {
 	}
 }
 
-// Retry is told that the server withholds all replies to the newest run, which has changed nothing. It reports whether the Guest has the
+// Retry is told that the server withholds all replies to the newest run, which has changed nothing. It reports whether the LocalClient has the
 // requests. The errors in place of the replies have to go to Take then, and the requests are sent again.
 func (g *LocalClient) Retry() bool {
 	if g.late == nil && len(g.kept) > 0 {

@@ -11,7 +11,7 @@ import (
 )
 
 // A server that other clients share cannot be made to wait for a slow one, so its replies wait in the proxy: the first megabytes in
-// memory, the rest in a file without a name in the folder for temporary files.
+// memory, the rest in a file without a name in the directory for temporary files.
 
 // output returns where replies and messages go: the connection, or the file while replies wait there.
 func (s *session) output() order.Output {
@@ -123,7 +123,7 @@ type spool struct {
 func namelessFile() (*os.File, error) {
 	f, err := os.CreateTemp("", "kvorum-proxy-")
 	if err == nil {
-		_ = os.Remove(f.Name()) // a file that stays does no harm but take room
+		_ = os.Remove(f.Name()) // a file that stays does no harm but take space
 	}
 	return f, err
 }

@@ -36,7 +36,7 @@ type Pool struct {
 	onlineOnce  sync.Once
 
 	watcher     atomic.Pointer[move.Watcher] // nil without PoolOptions.Move
-	checksConns atomic.Bool                  // a new connection waits for a look at the entry of the move
+	checksConns atomic.Bool                  // a new connection waits for a poll of the entry of the move
 	servedKeys  atomic.Bool                  // see move.Identity.Served
 	refused     commandCounts                // requests that the old servers execute and a cluster would refuse
 	splitTags   commandCounts                // see noteSplitTag; since the last reload

@@ -173,7 +173,7 @@ func (pool *Pool) end() {
 
 const (
 	drainMax   = 5 * time.Second       // how long the requests under way may take when their pool ends
-	drainEvery = 10 * time.Millisecond // pause between two looks at the clients of such a pool
+	drainEvery = 10 * time.Millisecond // pause between two checks of the clients of such a pool
 )
 
 // drain serves no further requests, and ends the loopPool when its clients have their replies.

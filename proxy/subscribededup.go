@@ -44,7 +44,7 @@ type copyLog struct {
 }
 
 const (
-	compareEvery = 100 * time.Millisecond // how often the logs are looked at while they have messages
+	compareEvery = 100 * time.Millisecond // how often the logs are checked while they have messages
 	behindMax    = 1 << 14                // most messages that are remembered for a server that hangs
 )
 

@@ -166,7 +166,7 @@ func (c *trackers) note(s *session, r *rule, args [][]byte) {
 	}
 }
 
-// evict forgets keys, and tells their readers, until there is room for another one.
+// evict forgets keys, and tells their readers, until there is space for another one.
 func (c *trackers) evict() {
 	for key := range c.readers {
 		c.changed(key, false)

@@ -63,7 +63,7 @@ func (pool *Pool) report() (r stats.Pool, index map[string]int) {
 	return r, index
 }
 
-// report adds the figures of the event loop, which calls it, to those of the pool, and returns the number of its connections.
+// report adds the stats of the event loop, which calls it, to those of the pool, and returns the number of its connections.
 func (b *loopPool) report(r *stats.Pool, index map[string]int) (connections int64) {
 	r.ClientEOFs += b.counts.ClientEOFs
 	r.ClientErrors += b.counts.ClientErrors

@@ -105,7 +105,7 @@ func readRequest(r *bufio.Reader) ([]string, error) {
 	return args, nil
 }
 
-// The loader sends every key once: otherwise every figure per key would be wrong.
+// The loader sends every key once: otherwise every metric per key would be wrong.
 func TestLoadSendsEveryKeyOnce(t *testing.T) {
 	f := startFake(t, map[string]string{"SET": "+OK\r\n"})
 	const n = 10_007

@@ -16,7 +16,7 @@ import (
 	"unsafe"
 )
 
-// Figures from /proc: CPU time and memory of a server, and CPU time of all other processes.
+// Metrics from /proc: CPU time and memory of a server, and CPU time of all other processes.
 
 const (
 	ticksPerSec = 100 // USER_HZ, the unit of /proc/PID/stat and /proc/stat; 100 on every Linux of today

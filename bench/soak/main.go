@@ -6,7 +6,7 @@
 //	make soak SOAKTIME=5m SOAKFLAGS='-address A'     a deployment that runs, such as the cluster of make run
 //
 // It sends the load of package steady, and samples each process once a second (sample.go). The time is divided into four windows, of which
-// the first one is for warming up. The run fails if the load has an error, or if a figure of a process is more than a tenth higher in the
+// the first one is for warming up. The run fails if the load has an error, or if a metric of a process is more than a tenth higher in the
 // last window than in the second one (report.go). After the last window the load continues while kvorum verify compares the masters with
 // their replicas. A difference, or a server that it cannot read, also fails the run (verify.go).
 package main

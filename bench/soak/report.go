@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// The figures of a window:
+// The metrics of a window:
 //
 //	RSS               the mean of the samples
 //	CPU per request   the CPU time of the process, divided by all requests of the load, whichever process has got them
@@ -23,23 +23,23 @@ const (
 	baseWindow, lastWindow = 1, windowCount - 1
 	growthMax              = 0.1
 
-	// In a fullWindow, the load causes several rewrites on each server of the local deployment, so its disk use is always judged.
+	// In a fullWindow, the load causes several rewrites on each server of the local deployment, so its disk use is always checked.
 	// Otherwise the base window needs rewritesMin. The last window then has two, unless the server has stopped rewriting.
 	fullWindow  = 5 * time.Minute
 	rewritesMin = 3
 
-	// diskSlackMB is growth that is not judged: a Sentinel's files are so small that a few lines of its log are a tenth.
+	// diskSlackMB is growth that is not checked: a Sentinel's files are so small that a few lines of its log are a tenth.
 	diskSlackMB = 0.01
 )
 
 var errAged = errors.New("more than a tenth higher in the last window than in the second one")
 
-// row is one figure of one process in each window.
+// row is one metric of one process in each window.
 type row struct {
 	process, metric string
 	values          [windowCount]float64
 	slack           float64 // growth that is allowed beside growthMax
-	notChecked      string  // why not; "" if the row is judged
+	notChecked      string  // why not; "" if the row is checked
 }
 
 func (r row) hasAged() bool {
@@ -107,7 +107,7 @@ func generatorRows(samples []sample) []row {
 	}
 }
 
-// processRows returns the rows of the figures that are known of a process. isLocal says that this program has started it.
+// processRows returns the rows of the metrics that are known of a process. isLocal says that this program has started it.
 func processRows(process string, samples []sample, isLocal bool) []row {
 	rows := []row{{process: process, metric: cpuMetric, values: perWindow(samples, cpuMicroseconds)}}
 	last := samples[len(samples)-1]

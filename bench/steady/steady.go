@@ -31,7 +31,7 @@ const (
 	// A part that is late sends several rounds at once, so that its rate does not depend on the latency of a busy machine.
 	roundsPerPipelineMax = 20
 
-	// lateMax is how far a part may be behind its schedule. Beyond it, the rate is no longer fixed, and figures cannot be compared.
+	// lateMax is how far a part may be behind its schedule. Beyond it, the rate is no longer fixed, and results cannot be compared.
 	lateMax = 30 * time.Second
 )
 

@@ -31,7 +31,7 @@ func (c *Counter) Acknowledge(reply int64) error {
 	return err
 }
 
-// Check judges a value that the writer has read, and records nothing. The error wraps Lost or Doubled.
+// Check validates a value that the writer has read, and records nothing. The error wraps Lost or Doubled.
 func (c *Counter) Check(value int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -106,7 +106,7 @@ func (p *Process) Await(ctx context.Context, limit time.Duration, ready func() e
 	}
 }
 
-// PollGap returns the time until the next look at a process that has been awaited so long. It grows, because 200 looks a second
+// PollGap returns the time until the next poll of a process that has been awaited so long. It grows, because 200 polls a second
 // take a noticeable share of the CPU from a server that loads its data.
 func PollGap(awaited time.Duration) time.Duration { return max(pollEvery, awaited/50) }
 

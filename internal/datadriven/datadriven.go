@@ -75,8 +75,8 @@ var (
 // reply to a blocked command, or a message.
 type Exec func(conn string, proto int, args [][]byte) (rawReply []byte)
 
-// Dir runs every *.txt file of a folder as a subtest with the name of the file. newExec is called
-// once per file and returns an Exec with empty state; it may use t.Cleanup. A folder without
+// Dir runs every *.txt file of a directory as a subtest with the name of the file. newExec is called
+// once per file and returns an Exec with empty state; it may use t.Cleanup. A directory without
 // scripts is an error.
 func Dir(t *testing.T, dir string, newExec func(t *testing.T) Exec) {
 	t.Helper()

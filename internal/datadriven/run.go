@@ -173,7 +173,7 @@ func (s *script) rewrite(tg target) []fault {
 	})
 }
 
-// each runs the blocks in order and passes their replies to judge. If the target fails the script
+// each runs the blocks in order and passes their replies to check. If the target fails the script
 // ends: later blocks would only fail in the same way.
 func (s *script) each(tg target, check func(*block, got) []fault) []fault {
 	var out []fault

@@ -116,7 +116,7 @@ var bans = []ban{
 			"base/vfs":       "the file system in memory is shared like a real one",
 			"base/vfs/errfs": "tests inject faults from beside",
 		},
-		why: "callers of this room hold a lock or own the data; see its package doc",
+		why: "callers of this layer hold a lock or own the data; see its package doc",
 	},
 	{
 		name: "go statement", zones: pureZones, goStmt: true,

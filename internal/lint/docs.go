@@ -18,7 +18,7 @@ func CheckDocs(t *Tree) []Finding {
 	for _, p := range t.Packages {
 		name := p.Name()
 		if name == "" {
-			continue // the folder has only tests
+			continue // the directory has only tests
 		}
 		if msg := packageDoc(p, name); msg != "" {
 			out = append(out, Finding{p.Files[0].Path, "doc", msg})

@@ -18,15 +18,15 @@ const (
 	outside             // test/ and bench/: they may import everything, and nothing imports them
 )
 
-// layer is a folder with all packages below it, except those that have a row of their own.
+// layer is a directory with all packages below it, except those that have a row of their own.
 type layer struct {
 	dir  string
 	zone zone
-	sees []string // if not nil, the only other rooms of this module that the room may import
+	sees []string // if not nil, the only other layers of this module that the layer may import
 }
 
-// layout lists the rooms from the lowest up. A package may import its own room and all rooms above
-// its row. A folder without a room fails CheckArrows.
+// layout lists the layers from the lowest up. A package may import its own layer and all layers above
+// its row. A directory without a layer fails CheckArrows.
 var layout = []layer{
 	{dir: "internal/invariants", zone: pure},
 	{dir: "internal/lockorder", zone: pure},
@@ -114,7 +114,7 @@ var dependencies = map[string]string{
 	"golang.org/x/term":                  "docs/design/line-editing.md",
 }
 
-// find returns the place in the layout of the room that a package belongs to, or -1 if it has none.
+// find returns the place in the layout of the layer that a package belongs to, or -1 if it has none.
 func find(dir string) int {
 	best, length := -1, 0
 	for i := range layout {
@@ -146,7 +146,7 @@ func CheckArrows(t *Tree) []Finding {
 	for _, p := range t.Packages {
 		if find(p.Dir) < 0 {
 			out = append(out, Finding{p.Files[0].Path, "layout", fmt.Sprintf(
-				"folder %s belongs to no room: move it into one, or add a row to the table in internal/lint/layout.go and to ARCHITECTURE.md", p.Dir)})
+				"directory %s belongs to no layer: move it into one, or add a row to the table in internal/lint/layout.go and to ARCHITECTURE.md", p.Dir)})
 			continue
 		}
 		for _, f := range p.Files {
@@ -160,7 +160,7 @@ func CheckArrows(t *Tree) []Finding {
 	return sorted(out)
 }
 
-// programOf returns the top package of the program that a package belongs to, or "" if it belongs to none. The folder
+// programOf returns the top package of the program that a package belongs to, or "" if it belongs to none. The directory
 // programs/kube holds several programs, and programs/cmdline is shared by all.
 func programOf(dir string) string {
 	parts := strings.Split(dir, "/")
@@ -180,7 +180,7 @@ func isInsideAnotherProgram(from, to string) bool {
 	return program != "" && to != program && programOf(from) != program
 }
 
-// arrow returns what is wrong with one import, or "". The package importer belongs to a room.
+// arrow returns what is wrong with one import, or "". The package importer belongs to a layer.
 func arrow(importer string, inTest bool, imp string) string {
 	from := find(importer)
 	dir, isOurs := ours(imp)
@@ -189,12 +189,12 @@ func arrow(importer string, inTest bool, imp string) string {
 	}
 	to := find(dir)
 	if to < 0 || layout[from].zone == outside {
-		return "" // a folder without a room is reported once, for the folder itself
+		return "" // a directory without a layer is reported once, for the directory itself
 	}
 	a, b := &layout[from], &layout[to]
 	switch {
 	case b.zone == outside:
-		return fmt.Sprintf("nothing imports %s: move what is needed into a room of its own", dir)
+		return fmt.Sprintf("nothing imports %s: move what is needed into a layer of its own", dir)
 	case !inTest && isInsideAnotherProgram(importer, dir):
 		return fmt.Sprintf("%s is the inside of another program: move what both need to programs/cmdline, admin or client", dir)
 	case inTest || from == to:
@@ -202,7 +202,7 @@ func arrow(importer string, inTest bool, imp string) string {
 	case b.zone == tool && a.zone != tool:
 		return fmt.Sprintf("%s is for tests only", dir)
 	case to > from:
-		return fmt.Sprintf("%s imports %s, whose room %s is higher: arrows point down", a.dir, dir, b.dir)
+		return fmt.Sprintf("%s imports %s, whose layer %s is higher: arrows point down", a.dir, dir, b.dir)
 	case a.sees != nil && !slices.Contains(a.sees, b.dir):
 		return fmt.Sprintf("%s must not see %s, only %s", a.dir, dir, strings.Join(a.sees, ", "))
 	}

@@ -14,7 +14,7 @@ var (
 	pageLink    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	pageHeading = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	pageCode    = regexp.MustCompile("(?s)```.*?```")
-	// A path in backticks that names a file or a folder of the repository: `engine/call.go`, `data/ds/table`.
+	// A path in backticks that names a file or a directory of the repository: `engine/call.go`, `data/ds/table`.
 	pagePath = regexp.MustCompile("`([a-z]+(?:/[a-z0-9_.-]+)+)`")
 	// What a comment or a message says of a page: docs/design/memory-and-collector.md, docs/ops/sentinel.md.
 	pageMention = regexp.MustCompile(`\bdocs/(?:design|ops|reference)/[a-zA-Z0-9_.-]*[a-zA-Z0-9]`)
@@ -66,8 +66,8 @@ func (t *Tree) texts(f *File, fn func(pos, text string)) {
 	})
 }
 
-// isRepositoryPath reports whether a word with slashes in it means a file or a folder of the repository: it begins with
-// the name of a folder, or ends like a Go file.
+// isRepositoryPath reports whether a word with slashes in it means a file or a directory of the repository: it begins with
+// the name of a directory, or ends like a Go file.
 func isRepositoryPath(root fs.FS, first, name string) bool {
 	return strings.HasSuffix(name, ".go") || exists(root, first)
 }

@@ -12,7 +12,7 @@ const (
 	// timeout is the longest time that a test waits. It only ends tests that hang: on a busy machine, with
 	// the race detector, a large request may take a minute.
 	timeout = 3 * time.Minute
-	// pollIntervalMax is the longest pause between two looks at the condition.
+	// pollIntervalMax is the longest pause between two checks of the condition.
 	pollIntervalMax = 20 * time.Millisecond
 )
 

@@ -24,7 +24,7 @@ const (
 	deposedSilence = time.Second
 	// deposedMax limits the whole wait. A demoted master gives its successor five seconds.
 	deposedMax = 6 * time.Second
-	// deposedCheckInterval is the time between two looks at its connections.
+	// deposedCheckInterval is the time between two checks of its connections.
 	deposedCheckInterval = DeposedGrace / 10
 )
 

@@ -6,7 +6,7 @@ import (
 	"unique"
 )
 
-// Connections of different kinds must never be taken for each other: a client would get another user's rights or database.
+// Connections of different kinds must never be taken for each other: a client would get another user's permissions or database.
 func TestKindsOfLinksDifferByEachField(t *testing.T) {
 	kinds := []Kind{{}, {Login: &Login{}}, {Name: unique.Make("a")}, {DB: 1}, {Proto: 3}, {Use: Heavy}, {NoTouch: true}, {Replica: true}}
 	if fields := reflect.TypeFor[Kind]().NumField(); len(kinds) != 1+fields {

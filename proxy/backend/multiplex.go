@@ -147,7 +147,7 @@ func (m *membership) roundTrip() (took time.Duration) {
 	}
 	if socket, ok := conn.(syscall.Conn); ok {
 		if raw, err := socket.SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) { took = roundTrip(int(fd)) }) // a closed socket has no figure
+			_ = raw.Control(func(fd uintptr) { took = roundTrip(int(fd)) }) // a closed socket has no round-trip time
 		}
 	}
 	return took

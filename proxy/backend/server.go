@@ -69,7 +69,7 @@ func (a *Access) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return a.dialer(address, 0).Connect(ctx, address)
 }
 
-// Connect returns a connection for a goroutine, authenticated. patience limits connecting and each exchange.
+// Connect returns a connection for a goroutine, authenticated. timeout limits connecting and each exchange.
 func (a *Access) Connect(ctx context.Context, address string, timeout time.Duration) (*client.Conn, error) {
 	conn, err := a.dialer(address, timeout).Dial(ctx, address)
 	if client.IsReply(err) {

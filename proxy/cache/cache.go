@@ -28,7 +28,7 @@ type Cache struct {
 	counts   Stats
 }
 
-// Stats are the figures of a pool's cache of replies.
+// Stats are the counters of a pool's cache of replies.
 type Stats struct {
 	Hits           int64 // requests that were answered from the cache
 	Coalesced      int64 // requests that got the reply to an equal request that was under way
@@ -46,7 +46,7 @@ type entry struct {
 	cache *Cache
 	id    string
 	place *list.Element // in byUse; nil when the cache does not have the reply any more
-	size  int64         // bytes that Figures.Bytes includes
+	size  int64         // bytes that Stats.Bytes includes
 
 	serial  uint64 // counts the requests that the loop has sent for the cache
 	version uint64 // version that the key had before the request was sent
@@ -205,7 +205,7 @@ func (c *Cache) dropExpired(now int64) {
 	}
 }
 
-// AddTo adds the figures of the event loop.
+// AddTo adds the stats of the event loop.
 func (c *Cache) AddTo(f *Stats) {
 	f.Hits += c.counts.Hits
 	f.Coalesced += c.counts.Coalesced

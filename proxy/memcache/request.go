@@ -188,7 +188,7 @@ func (r *Request) readGetAndTouch(line, rest []byte) (problem string) {
 		return errUnknown
 	case !isExpiry(expiry):
 		return errExpiry
-	case len(r.Head) > keyMax: // each part of the request must have room for keys
+	case len(r.Head) > keyMax: // each part of the request must have space for keys
 		return errLongLine
 	}
 	r.Keys = append(r.Keys[:0], r.Keys[1:]...)

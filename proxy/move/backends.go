@@ -38,7 +38,7 @@ func (bs *backends) report() map[string]Backend {
 	return maps.Clone(bs.known)
 }
 
-// note records the answer of a server to INFO, and reports whether it is news.
+// note records the answer of a server to INFO, and reports whether it differs from what was known.
 func (bs *backends) note(name string, p Process) bool {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()

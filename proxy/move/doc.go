@@ -14,7 +14,7 @@
 //	    for Moved says that it never will.
 //	 3. Before Moved, the side that has the keys serves no connection of a proxy any more: the old servers refuse every
 //	    command on keys, and the nodes of the cluster have ended these connections.
-//	 4. A proxy uses a new connection only after a look at the entry that began later than the connection, or after a reply of the
+//	 4. A proxy uses a new connection only after a poll of the entry that began later than the connection, or after a reply of the
 //	    same process of an old server on an older connection. So a server that has forgotten its refusal in a restart gets no request.
 //	 5. Reopen and Fence.Lift cannot undo the refusal of a later move, however long their process hangs, nor that of another
 //	    record: see owner.go.

@@ -127,7 +127,7 @@ type Report struct {
 	RunID     string   `json:"run_id,omitempty"`    // of one of the old servers; "" until one has answered
 	MasterID  string   `json:"master_id,omitempty"` // replication ID of that server, if it is a replica
 	Rejected  string   `json:"apart,omitempty"`     // Entry.rejectionMark of a record that the proxy does not follow
-	Unsure    bool     `json:"unsure,omitempty"`    // the reason for Apart is the verdict Unsure, not Other
+	Unsure    bool     `json:"unsure,omitempty"`    // the reason for Rejected is the verdict Unsure, not Other
 
 	// SplitTags counts, by command, the requests whose keys share a hash tag but not an old server.
 	SplitTags map[string]int64 `json:"split_tags,omitempty"`

@@ -78,7 +78,7 @@ func setting(d client.Sender, name string) (string, error) {
 	return value, nil
 }
 
-// Fence makes an old server refuse clients for one attempt of an import, and can take this back without a look at the entry. Any goroutine
+// Fence makes an old server refuse clients for one attempt of an import, and can take this back without reading the entry. Any goroutine
 // may use it.
 type Fence struct {
 	mu     sync.Mutex
@@ -185,7 +185,7 @@ func (f *Fence) RefuseReads() error {
 	})
 }
 
-// Reopen makes a server serve clients again if it refuses them, and reports whether it did. allowed has to look at the entry. It is called
+// Reopen makes a server serve clients again if it refuses them, and reports whether it did. allowed has to read the entry. It is called
 // when RefuseWrites can know the connection by its last command, so a later move ends the connection before its own refusal begins.
 // The refusal of another migration is an error. With alone, any refusal ends, and all other clients of the server are disconnected in the
 // same moment, whether it refuses them or not.
@@ -257,7 +257,7 @@ func Unfence(c *client.Conn, was Settings) error {
 	return nil
 }
 
-// AwaitWritable waits until a server that has been reopened has the replicas that its own settings ask for, but no longer than most.
+// AwaitWritable waits until a server that has been reopened has the replicas that its own settings ask for, but no longer than timeout.
 // Freeze has disconnected them.
 func AwaitWritable(d client.Sender, was Settings, timeout time.Duration) {
 	wants, _ := strconv.ParseInt(was[minReplicas], 10, 64) // without settings it wants none

@@ -37,7 +37,7 @@ import (
 //
 // The empty cluster is what a rehearsal and FLUSHALL leave. It does not count once a proxy with these addresses has followed the record.
 //
-// A proxy for Codis knows no servers until it gets its slots, and after a migration it may never get any. See history.withoutServers.
+// A proxy for Codis knows no servers until it gets its slots, and after a migration it may never get any. See evidence.withoutServers.
 //
 // That a proxy has served keys proves nothing about the servers: it may have run from an outdated file without moves_to. So Unsure keeps
 // only that process where it is. But clients have now used both sides, and either choice may lose writes, so the other proxies serve neither.
@@ -170,7 +170,7 @@ type evidence struct {
 	unchanged  bool     // it had the pool's present addresses then
 	joined     bool     // any proxy with these addresses has followed the record
 	rejected   bool     // a proxy with these addresses has found the record to be another pool's; any proxy, if the addresses are not known yet
-	disputed   bool     // as apart, for the verdict Unsure
+	disputed   bool     // as rejected, for the verdict Unsure
 	ownFinding bool     // one of these two findings is the proxy's own
 }
 

@@ -80,7 +80,7 @@ func (w *Watcher) contradictsServers(found Entry) bool {
 	if server := w.server.Load(); found.Step == "" && server != nil && server.Frozen { // one that has answered late, or Codis has named late
 		return true
 	}
-	// All servers are asked only at the first look that finds the entry, because one that hangs delays the look until its time limit.
+	// All servers are asked only at the first poll that finds the entry, because one that hangs delays the poll until its time limit.
 	return found.precedesFreeze() && !(w.known && found.Is(w.entry)) && anyFrozen(Probe(w.Identity().Names, w.AddressOf, w.DialOld))
 }
 
@@ -92,7 +92,7 @@ func (w *Watcher) refuse(found Entry) error {
 			"If moves_to was changed, change it back. " + w.Store.LossAdvice())
 	}
 	if found.Lost == nil && w.latest.overrules(found) {
-		_ = w.Store.noteLost(w.latest) // the next look tries again
+		_ = w.Store.noteLost(w.latest) // the next poll tries again
 	}
 	return loss("the cluster of moves_to has lost the latest migration record of this pool, and perhaps keys, so requests are refused. " +
 		"Check that moves_to names the right cluster. " + w.Store.LossAdvice())

@@ -149,7 +149,7 @@ func (s *Store) Change(from, to Entry) (now Entry, changed bool, err error) {
 func (s *Store) Withdraw(attempt string, to Step) (Entry, error) {
 	err := s.use(func(c *client.Conn) error {
 		for v, err := s.read(c); ; {
-			e, _ := parseEntry(v) // Look tells of an entry that cannot be read
+			e, _ := parseEntry(v) // Load reports an entry that cannot be read
 			if err != nil || e.Attempt != attempt || e.Withdrawn && e.Step == to || e.Step != Closing && e.Step != GivenUp {
 				return err
 			}

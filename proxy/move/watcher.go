@@ -12,12 +12,12 @@ import (
 	"kvorum/client"
 )
 
-// Pauses between two looks at the entry.
+// Pauses between two polls of the entry.
 const (
 	idleEvery    = time.Second // pause while no move is under way; also the time between two reports
 	copyingEvery = 20 * time.Millisecond
 	closingEvery = 2 * time.Millisecond  // pause at the step Closing; no pause is shorter
-	failedEvery  = 50 * time.Millisecond // the least pause after a look that has failed
+	failedEvery  = 50 * time.Millisecond // the least pause after a poll that has failed
 )
 
 // restoreWithin is how old the knowledge of a proxy may be that writes the entry anew after FLUSHALL, at nodes that do not keep it. No move
@@ -63,26 +63,26 @@ type Watcher struct {
 	Proxy
 	ctx       context.Context
 	wake      chan struct{}
-	refused   atomic.Bool // a server has refused a request since the newest look began
+	refused   atomic.Bool // a server has refused a request since the newest poll began
 	reopening atomic.Bool
 	foreign   atomic.Bool             // the log has the warning about a refusal that stays
-	polled    atomic.Bool             // a look at these nodes has succeeded, perhaps before a reload
+	polled    atomic.Bool             // a poll of these nodes has succeeded, perhaps before a reload
 	inCluster atomic.Bool             // the keys are in the cluster, so the old servers may be gone
 	server    atomic.Pointer[Process] // one of the old servers; nil while it does not answer
 	members   atomic.Pointer[Known]   // see Cluster
 	backends  backends
 
 	mu      sync.Mutex
-	askers  []chan Entry // callers of Decided who wait for the next look
-	problem string       // why the newest look has failed; "" if it has not
+	askers  []chan Entry // callers of Decided who wait for the next poll
+	problem string       // why the newest poll has failed; "" if it has not
 
 	// Only the goroutine of run uses these fields.
 	entry        Entry
 	latest       Entry     // the latest decision that the proxy has followed
-	process      string    // Store.process at the newest look that has succeeded
+	process      string    // Store.process at the newest poll that has succeeded
 	known        bool      // Changed has got entry, and Hold has not been called since
 	seenAt       time.Time // when entry was seen first
-	polledAt     time.Time // start of the newest look that has succeeded
+	polledAt     time.Time // start of the newest poll that has succeeded
 	reportedAt   time.Time // when the newest report was written
 	reportFailed bool      // the newest report has failed
 	began        time.Time
@@ -114,10 +114,10 @@ func Watch(ctx context.Context, p Proxy) *Watcher {
 	return w
 }
 
-// Cluster returns the cluster of the newest look that has succeeded, or else what the store has recalled. Any goroutine.
+// Cluster returns the cluster of the newest poll that has succeeded, or else what the store has recalled. Any goroutine.
 func (w *Watcher) Cluster() Known { return *w.members.Load() }
 
-// PollNow says that a server has refused a request, so that the Watcher looks at once. It never blocks. Any goroutine.
+// PollNow says that a server has refused a request, so that the Watcher polls at once. It never blocks. Any goroutine.
 func (w *Watcher) PollNow() {
 	if !w.refused.Load() && !w.refused.Swap(true) {
 		w.pollSoon()
@@ -138,7 +138,7 @@ func (w *Watcher) Problem() string {
 	return w.problem
 }
 
-// Decided returns the entry of a look that begins after the call and does not find the step Closing. Any goroutine.
+// Decided returns the entry of a poll that begins after the call and does not find the step Closing. Any goroutine.
 func (w *Watcher) Decided(timeout time.Duration) (Entry, error) {
 	answer := make(chan Entry, 1)
 	w.mu.Lock()
@@ -196,7 +196,7 @@ func (w *Watcher) run() {
 	}
 }
 
-// note records how a look has ended, and reports whether it has succeeded. Of the failures in a row only the first one is logged,
+// note records how a poll has ended, and reports whether it has succeeded. Of the failures in a row only the first one is logged,
 // and each refusal.
 func (w *Watcher) note(err error) bool {
 	w.mu.Lock()
@@ -446,5 +446,5 @@ func (w *Watcher) reopen(seen Entry) {
 	}
 	all.Wait()
 	w.Reopened(seen)
-	time.Sleep(copyingEvery) // a server that fails hurries the Watcher all the time
+	time.Sleep(copyingEvery) // a server that fails makes the pool call PollNow all the time
 }

@@ -2,12 +2,12 @@ package order
 
 import "kvorum/resp"
 
-// A bundle is short requests that a client has sent at one time. Each server's share of them is one entry of its link, and the client gets
-// all replies in one write, as from a single server. Without bundles each request needs an entry, and each server causes a write.
+// A bundle is short requests that a client has sent at one time. Each server's share of them is one entry of its ConnQueue, and the client
+// gets all replies in one write, as from a single server. Without bundles each request needs an entry, and each server causes a write.
 //
 //	client's queue   ─► bundle ─►       items    0  1  2  3  4
-//	link to server 1 ─► share  ─►       share    0 ───► 2 ► 3
-//	link to server 2 ─► share  ─►       share       1 ──────► 4
+//	conn to server 1 ─► share  ─►       share    0 ───► 2 ► 3
+//	conn to server 2 ─► share  ─►       share       1 ──────► 4
 //
 // A bundle knows only the usual case: replies that are short, whole, and no errors, and that come soon. For anything else it is dissolved
 // into the entries that its requests would have had without it.
@@ -32,10 +32,10 @@ type item struct {
 	again              Again
 }
 
-// share is items of one command that follow each other on one link.
+// share is items of one command that follow each other on one connection.
 type share struct {
 	conn        *ConnQueue
-	entry       *call  // stands for the share in the link's queue; nil when all replies have come
+	entry       *call  // stands for the share in the connection's queue; nil when all replies have come
 	first, last uint16 // the oldest item without a reply, and the newest item
 }
 
@@ -112,7 +112,7 @@ func (q *Calls) putBundle(b *bundle) {
 	q.freeBundleCount++
 }
 
-// expectIn notes that the next request of the link is the next item of a bundle.
+// expectIn notes that the next request of the connection is the next item of a bundle.
 func (k *ConnQueue) expectIn(b *bundle, r *Request) {
 	n, from := uint16(len(b.items)), len(b.requests)
 	b.requests = append(b.requests, r.Bytes...)
@@ -245,7 +245,7 @@ func (q *Calls) dissolve(b *bundle) {
 	q.putBundle(b)
 }
 
-// dissolveShare puts an entry for each item without a reply in the place of a share in its link, and notes these entries by item.
+// dissolveShare puts an entry for each item without a reply in the place of a share in its ConnQueue, and notes these entries by item.
 func (q *Calls) dissolveShare(b *bundle, sh share, entries *[bundleItems]*call) {
 	c, behind := sh.entry, sh.entry.after
 	c.client.owed += c.left - 1

@@ -25,7 +25,7 @@ type Request struct {
 type state uint8
 
 const (
-	sent     state = iota // the entry is in the queue of a link
+	sent     state = iota // the entry is in the queue of a connection
 	answered              // all replies have come
 	setAside              // the entry waits for Finish; held has the reason as an error reply
 	madeHere              // held has replies that no server has made
@@ -43,7 +43,7 @@ type call struct {
 type fields struct {
 	client  *Client // nil if the client is gone
 	next    *call   // the client's next entry
-	after   *call   // the link's next entry
+	after   *call   // the connection's next entry
 	left    int32   // replies that the server still owes
 	count   int32   // number of the requests
 	size    int     // bytes of the requests
@@ -58,18 +58,18 @@ type fields struct {
 	held    []byte   // replies that the client does not get yet
 	pieces  [][]byte // large replies that come before held
 
-	split    *Split // the parts, if the entry stands for a request that was split; such an entry is in no link
+	split    *Split // the parts, if the entry stands for a request that was split; such an entry is in no ConnQueue
 	whole    *Split // the request that the entry is a part of; such an entry is in no client's queue
 	question *Question
 	copy     *Copy   // not nil until the Copy of ExpectCopied is final
-	bundle   *bundle // in a client's queue the entry stands for this bundle, in a link for a share of it
+	bundle   *bundle // in a client's queue the entry stands for this bundle, in a connection's for a share of it
 }
 
-// Calls keeps unused entries of the clients and links of one event loop.
+// Calls keeps unused entries of the clients and connections of one event loop.
 type Calls struct {
 	// HeldMax is how many bytes of replies may be held back for one client. Beyond it the client is disconnected.
 	HeldMax int
-	// Awaited is the number of the entries in the queues of all links.
+	// Awaited is the number of the entries in the queues of all connections.
 	Awaited int
 
 	free      *call
@@ -131,7 +131,7 @@ func emptied(b []byte) []byte {
 	return b[:0]
 }
 
-// abandon forgets an entry whose client is gone. An entry in the queue of a link stays there until its reply has come.
+// abandon forgets an entry whose client is gone. An entry in the queue of a connection stays there until its reply has come.
 func (q *Calls) abandon(c *call) {
 	c.client, c.next, c.whole = nil, nil, nil
 	if c.state != sent {

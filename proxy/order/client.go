@@ -43,7 +43,7 @@ type Client struct {
 
 	ends        bool   // the connection ends after the last reply
 	pipelined   bool   // see Pipelined
-	owed        int32  // entries that are in the queues of links
+	owed        int32  // entries that are in the queues of connections
 	appended    uint32 // entries that have been put into the queue; the number wraps
 	removed     uint32 // entries that have left the queue; the number wraps
 	calls       *Calls
@@ -131,7 +131,7 @@ func (cl *Client) holds(n int) {
 	}
 }
 
-// deliver brings replies, or a part of one, to the client of an entry, which has left its link if done is true.
+// deliver brings replies, or a part of one, to the client of an entry, which has left its ConnQueue if done is true.
 func (q *Calls) deliver(c *call, b []byte, done bool) {
 	if c.copy != nil {
 		c.addToCopy(b, done)
@@ -206,7 +206,7 @@ func (cl *Client) waitsLess(size int) {
 	}
 }
 
-// left notes that an entry has left the queue of its link.
+// left notes that an entry has left the queue of its connection.
 func (cl *Client) left() {
 	cl.owed--
 	if cl.owed == 0 && (cl.NotifySettled || cl.Aside > 0) {

@@ -11,7 +11,7 @@ import (
 // ErrUnasked says that a server has sent a reply for which there is no request.
 var ErrUnasked = errors.New("the server sent an unsolicited reply")
 
-// Observer sees the replies of a link.
+// Observer sees the replies of a connection.
 type Observer interface {
 	// Refuses gets each reply that is an error, and reports whether the error says that the request was not executed and may
 	// succeed later or elsewhere.
@@ -49,7 +49,7 @@ func (k *ConnQueue) Init(calls *Calls, observer Observer) { k.calls, k.observer 
 // Idle reports whether the server has answered every request.
 func (k *ConnQueue) Idle() bool { return k.first == nil }
 
-// Since returns the time of the oldest request without a reply. The link must not be idle.
+// Since returns the time of the oldest request without a reply. The queue must not be idle.
 func (k *ConnQueue) Since() int64 { return k.first.since }
 
 // Unanswered returns how many requests the server has not answered, and their bytes. It looks at all of them.
@@ -61,7 +61,7 @@ func (k *ConnQueue) Unanswered() (requests, bytes int64) {
 	return requests, bytes
 }
 
-// Expect notes that the next request of the link comes from a client.
+// Expect notes that the next request of the connection comes from a client.
 func (k *ConnQueue) Expect(cl *Client, r *Request) {
 	cl.Waiting += len(r.Bytes)
 	if b := cl.bundleFor(r); b != nil {
@@ -186,7 +186,7 @@ func (k *ConnQueue) CloseClients() (closed bool) {
 	return closed
 }
 
-// Fail ends the link because its connection has ended. Each request is set aside or gets reply, which is an error as it is
+// Fail ends the queue because its connection has ended. Each request is set aside or gets reply, which is an error as it is
 // sent. unsent says that the server has got none of the requests.
 func (k *ConnQueue) Fail(reply []byte, unsent bool) { k.fail(reply, unsent, math.MaxInt64) }
 

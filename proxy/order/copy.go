@@ -2,7 +2,7 @@ package order
 
 // Copy is the reply to a client's request, for the proxy to keep.
 type Copy struct {
-	// Reply is the whole reply, or the error that Link.Fail was given. It is nil if the reply has more than SizeMax bytes, and if the
+	// Reply is the whole reply, or the error that ConnQueue.Fail was given. It is nil if the reply has more than SizeMax bytes, and if the
 	// request was set aside.
 	Reply   []byte
 	SizeMax int

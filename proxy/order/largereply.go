@@ -22,7 +22,7 @@ func appendLarge(to, b []byte) []byte {
 	return append(to, b...)
 }
 
-// reserve begins a new piece if the entry holds much and has no room for size more bytes.
+// reserve begins a new piece if the entry holds much and has no space for size more bytes.
 func (c *call) reserve(size int) {
 	if len(c.held) >= giveMin && len(c.held)+size > cap(c.held) {
 		c.pieces, c.held = append(c.pieces, c.held), make([]byte, 0, max(size, min(4*len(c.held), pieceBytes)))
@@ -63,7 +63,7 @@ func (cl *Client) sendLargeElements(s *Split) bool {
 		cl.Held -= part.heldBytes()
 		part.pieces, part.held = nil, nil
 	}
-	short := resp.AppendArrayHead(nil, len(s.Order)) // short elements are gathered here
+	short := resp.AppendArrayHead(nil, len(s.Order)) // short elements are collected here
 	for _, part := range s.Order {
 		var cutter resp.ReplyCutter
 		for ended := false; !ended; {
@@ -71,7 +71,7 @@ func (cl *Client) sendLargeElements(s *Split) bool {
 				rest[part][0], rest[part] = nil, rest[part][1:]
 			}
 			piece, n := rest[part][0], 0
-			n, ended, _ = cutter.Next(piece) // the link has found the end of the array, so there is no error
+			n, ended, _ = cutter.Next(piece) // the ConnQueue has found the end of the array, so there is no error
 			rest[part][0] = piece[n:]
 			if len(short) > 0 && (n >= giveMin || len(short)+n > pieceBytes) {
 				cl.give(short)

@@ -66,7 +66,7 @@ func Elements(dst []byte, answers [][]byte, order []uint16) []byte {
 		if n == 0 {
 			var c resp.ReplyCutter
 			var ended bool
-			if n, ended, _ = c.Next(rest); !ended { // an error cannot come: the link has found the end of the array
+			if n, ended, _ = c.Next(rest); !ended { // an error cannot come: the ConnQueue has found the end of the array
 				return append(dst[:0], errUnexpected...) // the array has fewer elements than the part has keys
 			}
 		}

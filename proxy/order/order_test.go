@@ -309,7 +309,7 @@ func (w *world) run(t *testing.T) {
 	}
 }
 
-// The replies of a bundle reach the client in one write. If a server is late, the replies before its own wait only until Hurry.
+// The replies of a bundle reach the client in one write. If a server is late, the replies before its own wait only until FlushBundles.
 func TestBundleIsWrittenAtOnceUnlessAServerIsLate(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		w := newWorld(1)
@@ -320,12 +320,12 @@ func TestBundleIsWrittenAtOnceUnlessAServerIsLate(t *testing.T) {
 		quick.coming, slow.coming = []byte(":1\r\n:3\r\n"), []byte(":2\r\n")
 		w.arrive(t, quick, 100)
 		if since, waits := w.calls.FlushBundles(6); since != 7 || !waits || len(p.out.got) > 0 {
-			t.Fatalf("Hurry returns %d, %v, and the client has %q", since, waits, p.out.got)
+			t.Fatalf("FlushBundles returns %d, %v, and the client has %q", since, waits, p.out.got)
 		}
 		if late {
 			w.calls.FlushBundles(7)
 			if string(p.out.got) != ":1\r\n" {
-				t.Fatalf("after Hurry the client has %q", p.out.got)
+				t.Fatalf("after FlushBundles the client has %q", p.out.got)
 			}
 		}
 		w.arrive(t, slow, 100)

@@ -3,7 +3,7 @@ package order
 // Question is a series of requests whose replies the proxy itself wants.
 type Question struct {
 	Command uint16 // what a Cutter is told of the requests
-	// Reply has all replies, one behind the other; after the end of the connection only the error that Link.Fail was given.
+	// Reply has all replies, one behind the other; after the end of the connection only the error that ConnQueue.Fail was given.
 	Reply  []byte
 	Done   bool // Reply is whole
 	Lost   bool // the connection has ended before the last reply
@@ -15,7 +15,7 @@ type Question struct {
 	Grown func(q *Question)
 }
 
-// Ask notes that the next count requests of the link, of size bytes in all, are those of a question.
+// Ask notes that the next count requests of the connection, of size bytes in all, are those of a question.
 func (k *ConnQueue) Ask(q *Question, count, size int, now int64) {
 	c := k.calls.take()
 	c.left, c.size, c.since, c.question = int32(count), size, now, q

@@ -44,7 +44,7 @@ func (s *Split) add(c *call) *call {
 	return c
 }
 
-// ExpectPart notes that the next request of the link is the next part of a split request.
+// ExpectPart notes that the next request of the connection is the next part of a split request.
 func (k *ConnQueue) ExpectPart(s *Split, r *Request) {
 	s.client.owed++
 	k.append(s.add(k.calls.takeFor(r)))

@@ -27,7 +27,7 @@ func Each(b []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for rest := b; len(rest) > 0; {
 			var c resp.ReplyCutter
-			n, ended, _ := c.Next(rest) // the link has checked the replies
+			n, ended, _ := c.Next(rest) // order.ConnQueue has checked the replies
 			if !ended || !yield(rest[:n:n]) {
 				return
 			}

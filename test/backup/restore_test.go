@@ -28,7 +28,7 @@ var debug = []string{"--enable-debug-command", "yes"}
 
 const library = "#!lua name=cart\nredis.register_function('total', function() return 7 end)"
 
-// Redis is the source, through its replica, and the judge of both kinds of restore.
+// Redis is the source, through its replica, and the oracle for both kinds of restore.
 func TestEveryTypeIsRestored(t *testing.T) {
 	t.Parallel()
 	nodes := deploy.Group(t, "rr", append(debug, noDelay...)...)

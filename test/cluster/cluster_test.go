@@ -190,7 +190,7 @@ func TestRedisCliManagesTheRing(t *testing.T) {
 	check(t, r, 1000)
 }
 
-// A master that is killed and starts again at once serves its slots again. Its log has lost the end, as after a power
+// A master that is killed and starts again at once serves its slots again. Its AOF has lost the end, as after a power
 // failure, and its replica gives this part back.
 //
 //kvorum:also peers-long

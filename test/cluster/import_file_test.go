@@ -63,7 +63,7 @@ func writeValues(t *testing.T, n *Node) map[int][]string {
 	return names
 }
 
-// sameKeys compares keys of a server, in one of its databases, with those of a cluster, by their digests and due times.
+// sameKeys compares keys of a server, in one of its databases, with those of a cluster, by their digests and expiry times.
 func sameKeys(t *testing.T, from *Node, db int, names []string, c *Cluster) {
 	t.Helper()
 	ask := func(n *Node, db int, words ...string) string {
@@ -156,7 +156,7 @@ func TestImportReadsFiles(t *testing.T) {
 			from, names, paths := savedFiles(t, ours)
 			for form, path := range paths {
 				c.flush()
-				before, _ := os.ReadFile(path) // a folder has no bytes
+				before, _ := os.ReadFile(path) // a directory has no bytes
 				out, status := manage(t, true, "import", c.Masters[0].address(), "--from-file", path, "--databases", "all")
 				if status != 0 {
 					t.Errorf("%s: status %d\n%s", form, status, out)

@@ -18,7 +18,7 @@ func standalone(t *testing.T, ours bool, args ...string) (*Node, *redis.Client) 
 	return n, r
 }
 
-// Values of all types arrive with their due times, and a key that the cluster has already is not overwritten.
+// Values of all types arrive with their expiry times, and a key that the cluster has already is not overwritten.
 //
 //kvorum:also peers-long
 func TestImportKeepsValues(t *testing.T) {

@@ -53,14 +53,14 @@ func TestReplicasSaveLostData(t *testing.T) {
 	}
 }
 
-// The machine of a master fails, and its log lacks the last writes, which WAIT had confirmed on a real replica, or on one
+// The machine of a master fails, and its AOF lacks the last writes, which WAIT had confirmed on a real replica, or on one
 // of kvorum. Whoever is the master afterwards has them.
 func TestConfirmedWritesSurviveAPowerFailure(t *testing.T) {
 	t.Parallel()
 	for _, replicas := range []string{"rkk", "krk"} {
 		t.Run(replicas, func(t *testing.T) {
 			t.Parallel()
-			const count, lost = 100, 500 // elements, and bytes of the log
+			const count, lost = 100, 500 // elements, and bytes of the AOF
 			c := Start(t, "kkk", replicas, "--appendonly", "yes")
 			m, key := c.Masters[0], c.keyOf(0)
 			conn, err := m.Dial()

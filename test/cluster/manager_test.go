@@ -17,7 +17,7 @@ import (
 	"kvorum/test/peer"
 )
 
-// cacheDirs has a folder for each test: the imports of the test keep their notes there.
+// cacheDirs has a directory for each test: the imports of the test keep their notes there.
 var cacheDirs sync.Map
 
 // environment returns the variables for a command that manages a cluster.
@@ -238,7 +238,7 @@ func operatorsDay(t *testing.T, ourTool, ourNodes bool) {
 	c.AwaitHealthy()
 	slots := "4096"
 	if !ourTool || ourNodes {
-		slots = "100" // each slot costs several syncs of a disk, unless the tool and the node gather them
+		slots = "100" // each slot costs several syncs of a disk, unless the tool and the node batch them
 	}
 	run("reshard", first.address(), "--cluster-from", "all", "--cluster-to", added.ID, "--cluster-slots", slots, "--cluster-yes")
 	settled(c, 7)

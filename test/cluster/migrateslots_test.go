@@ -165,14 +165,14 @@ func TestMovesSurviveKills(t *testing.T) {
 	}
 }
 
-// A target whose disk is full serves the slots as soon as there is room again.
+// A target whose disk is full serves the slots as soon as there is free space again.
 func TestMovesWaitForTheDisk(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "kkk", "")
 	w := StartWriters(t, c, 2, 100, func(s int) bool { return s < movedSlots })
 	from, to := c.Masters[0], c.Masters[1]
 	file := filepath.Join(filepath.Dir(to.Sock()), "nodes.conf")
-	if err := errors.Join(os.Rename(file, file+".old"), os.Mkdir(file, 0o755)); err != nil { // no file can take the name of a folder
+	if err := errors.Join(os.Rename(file, file+".old"), os.Mkdir(file, 0o755)); err != nil { // no file can take the name of a directory
 		t.Fatal(err)
 	}
 	moveSlots(t, from, to)

@@ -113,7 +113,7 @@ func TestSlotsOfValkeyMoveWithAllDatabases(t *testing.T) {
 	}
 }
 
-// Valkey 9 tells its replicas and its log which slots are on their way to it. kvorum passes over these commands without
+// Valkey 9 tells its replicas and its AOF which slots are on their way to it. kvorum passes over these commands without
 // an error.
 func TestMovesInTheStreamOfValkey(t *testing.T) {
 	peer.UseValkey(t)

@@ -273,7 +273,7 @@ func (g *generator) argument(w *words, s *command.Spec, a *command.Arg, args []s
 		if (a.Type == "key" || a.Type == "block") && w.keyCount > 0 {
 			times, w.keyCount = w.keyCount, 0
 		} else if w.chance(40) {
-			times = 30 // more keys than a lock set has room for at first
+			times = 30 // more keys than a lock set has capacity for at first
 		}
 	}
 	for i := range times {

@@ -99,7 +99,7 @@ func (r *aclRun) stream(size int) string {
 
 func userName(i int) string { return fmt.Sprint("u", i) }
 
-// begin gives a user many rights and logs its connection in.
+// begin gives a user many permissions and logs its connection in.
 func (r *aclRun) begin(user int) string {
 	name := userName(user)
 	if text := r.asAdmin("ACL", "SETUSER", name, "reset", "on", "nopass", "+@all", "~*", "&*"); text != "" {

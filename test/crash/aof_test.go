@@ -25,7 +25,7 @@ import (
 
 // The test numbers its writes. Write i appends i to the list "log" and sets "last" to i, in one
 // transaction. So the data of a server must be all writes up to some number: at least those that
-// were acknowledged while the log was on, at most those that were sent.
+// were acknowledged while the AOF was on, at most those that were sent.
 
 // node is a server on a file system that may fail.
 type node struct {
@@ -164,7 +164,7 @@ type tally struct {
 	sent    int // writes that may have happened
 	durable int // the part of them that must be there after a crash
 	acked   int
-	on      bool               // the log is on: acknowledged writes must survive
+	on      bool               // the AOF is on: acknowledged writes must survive
 	log     *servertest.Buffer // log of the server that took the writes
 }
 
@@ -221,7 +221,7 @@ func (c *client) rewritten() error {
 	}
 }
 
-// story runs the workload: writes, a rewrite of the log between them, and the log turned off and
+// story runs the workload: writes, a rewrite of the AOF between them, and the AOF turned off and
 // on.
 func (w *tally) story(c *client) error {
 	steps := []func() error{
@@ -295,7 +295,7 @@ func mustDial(t *testing.T, sock string) net.Conn {
 	return conn
 }
 
-// disk returns a file system in memory with a folder for a server.
+// disk returns a file system in memory with a directory for a server.
 func disk(t *testing.T) (*vfs.Mem, string) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "kv") // short: the path of a socket has 107 bytes
@@ -341,7 +341,7 @@ func runWorkload(t *testing.T, fsys *errfs.FS, dir, policy string, w *tally) boo
 	return err == nil
 }
 
-// preamble chooses the format of the log's base file.
+// preamble chooses the format of the AOF's base file.
 func preamble(dir string) string {
 	if len(dir) > 0 && dir[len(dir)-1]%2 == 0 {
 		return "yes"

@@ -194,7 +194,7 @@ func (g *group) await(what string, holds func() bool) {
 			g.t.Fatalf("no recovery: waited %v in vain until %s", *waitTimeout, what)
 		}
 		if !acknowledged {
-			time.Sleep(min(3*time.Millisecond+waited/4, 200*time.Millisecond)) // pause between two looks at the condition
+			time.Sleep(min(3*time.Millisecond+waited/4, 200*time.Millisecond)) // pause between two checks of the condition
 		}
 	}
 }

@@ -36,13 +36,13 @@ func binary(t *testing.T, dir string) string {
 	return bin
 }
 
-// process is a server whose data are in a folder.
+// process is a server whose data are in a directory.
 type process struct {
 	cmd *exec.Cmd
 	out bytes.Buffer
 }
 
-// launch starts a server with a log. args are the program and further directives.
+// launch starts a server with an AOF. args are the program and further directives.
 func launch(t *testing.T, dir string, args ...string) *process {
 	t.Helper()
 	args = append(args, "--port", "0", "--unixsocket", filepath.Join(dir, "s"), "--dir", dir, "--save", "", "--appendonly", "yes")

@@ -14,7 +14,7 @@ import (
 	"kvorum/server/servertest"
 )
 
-// fill makes keys of every type and encoding. Some of the commands are written to the log in
+// fill makes keys of every type and encoding. Some of the commands are written to the AOF in
 // another form. name is part of the keys, so that two servers can both call fill.
 func fill(c *servertest.Conn, name string) {
 	for i := range 200 {
@@ -46,7 +46,7 @@ func fill(c *servertest.Conn, name string) {
 	c.Do("EXPIRE", name+"s8", "-1")
 	c.Do("COPY", name+"hash", name+"hash2")
 
-	// Redis 7 refuses these commands, but not what kvorum writes of them to its log.
+	// Redis 7 refuses these commands, but not what kvorum writes of them to its AOF.
 	c.Do("MSETEX", "2", name+"s9", "a", name+"s10", "b", "EX", "10000")
 	c.Do("SET", name+"s11", "w", "IFNE", "x")
 	c.Do("INCREX", name+"count", "BYFLOAT", "0.1", "EX", "10000")
@@ -57,7 +57,7 @@ func fill(c *servertest.Conn, name string) {
 	c.Do("XDELEX", name+"stream", "DELREF", "IDS", "1", "5-1")
 }
 
-// kvorum and redis-server can load the log of the other one and continue it, with equal data,
+// kvorum and redis-server can load the AOF of the other one and continue it, with equal data,
 // whatever the format of the base file.
 func TestLogsGoFromServerToServer(t *testing.T) {
 	real := need.Program(t, cmp.Or(os.Getenv("REDIS_SERVER"), "redis-server"))

@@ -96,7 +96,7 @@ func (f *follower) end() []byte {
 }
 
 // followed runs the workload on a server with a replica. Some messages are published too, which
-// are in the stream but not in the log.
+// are in the stream but not in the AOF.
 func followed(t *testing.T, fsys *errfs.FS, dir, policy string) *follower {
 	t.Helper()
 	n := boot(t, fsys, dir, "appendonly yes", "appendfsync "+policy, "repl-diskless-sync no", "aof-use-rdb-preamble "+preamble(dir))
@@ -126,7 +126,7 @@ func followed(t *testing.T, fsys *errfs.FS, dir, policy string) *follower {
 }
 
 // claim starts a server on the remaining files. If the server says that its data belong to the
-// history of the stream, the data must be those of the stream up to this offset. claim reports
+// replication ID of the stream, the data must be those of the stream up to this offset. claim reports
 // whether the server says so.
 func claim(t *testing.T, fsys *vfs.Mem, dir string, f *follower, stream []byte, what string) bool {
 	t.Helper()
@@ -163,7 +163,7 @@ func claim(t *testing.T, fsys *vfs.Mem, dir string, f *follower, stream []byte, 
 	return true
 }
 
-// After a crash at any file operation, the log makes no wrong claim about the replication history
+// After a crash at any file operation, the AOF makes no wrong claim about the replication ID
 // of its data.
 func TestHistoryAfterCrash(t *testing.T) {
 	for _, policy := range []string{"always", "everysec"} {

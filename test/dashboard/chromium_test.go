@@ -262,7 +262,7 @@ func (b *browser) emulate(width int, colours string) {
 	b.call("Emulation.setEmulatedMedia", fields{"features": []fields{{"name": "prefers-color-scheme", "value": colours}}}, nil)
 }
 
-// screenshot keeps a picture of the whole page.
+// screenshot saves an image of the whole page.
 func (b *browser) screenshot(name string) {
 	b.t.Helper()
 	dir := os.Getenv("KVORUM_PICTURES")
@@ -289,7 +289,7 @@ func (b *browser) screenshot(name string) {
 	}
 }
 
-// review keeps a picture of a view, and checks that it fits the window, that it has no untranslated key, and that a screen reader
+// review keeps a screenshot of a view, and checks that it fits the window, that it has no untranslated key, and that a screen reader
 // finds a name for each control.
 func (b *browser) review(name string) {
 	b.t.Helper()

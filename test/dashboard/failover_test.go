@@ -114,7 +114,7 @@ func TestBackupReadsTheMasterThatTheSentinelsName(t *testing.T) {
 	})
 	successor.want("OK", "SET", "later", "1")
 
-	// The earlier plan fails at Apply if the picture has changed by now, else in its step.
+	// The earlier plan fails at Apply if the overview has changed by now, else in its step.
 	failure := p.try("run", fields{"id": stale.ID}, nil)
 	if failure.Key == "" {
 		wait.For(t, "the end of the action", func() bool {

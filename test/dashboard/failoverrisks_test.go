@@ -16,7 +16,7 @@ import (
 	"kvorum/test/cluster"
 )
 
-// awaitRisk plans an action until the plan has a risk with exactly these arguments, and returns that plan. A plan reads the picture, in
+// awaitRisk plans an action until the plan has a risk with exactly these arguments, and returns that plan. A plan reads the overview, in
 // which any node of a busy machine can be silent for a moment.
 func (p *page) awaitRisk(r act.Request, key string, args ...string) (plan shownPlan) {
 	p.t.Helper()

@@ -42,7 +42,7 @@ func TestBrowserEndsBadNights(t *testing.T) {
 	}
 }
 
-// names checks the first line, and keeps a picture.
+// names checks the first line, and keeps a screenshot.
 func (b *browser) names(text string) {
 	b.t.Helper()
 	b.firstLine(text)
@@ -122,7 +122,7 @@ func fullDisk(s *site, b *browser) {
 	}
 	old.want("OK", "CONFIG", "SET", "save", "3600 1") // so that no automatic save competes with that of the page
 	wait.For(s.t, "no save runs", func() bool { return strings.Contains(old.ask("INFO", "persistence"), "rdb_bgsave_in_progress:0") })
-	limitFiles(old, unix.RLIM_INFINITY) // in the morning somebody makes room
+	limitFiles(old, unix.RLIM_INFINITY) // in the morning somebody frees space
 	b.click(old.address())
 	b.until("the page of the node", "document.querySelector('.title h2').textContent === args[0]", old.address())
 	b.click("Save snapshot…")

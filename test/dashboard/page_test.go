@@ -196,7 +196,7 @@ func (p *page) logIn(user, password string) {
 	p.token = session.Token
 }
 
-// await reads the stream until a picture fits.
+// await reads the stream until an overview fits.
 func (p *page) await(what string, fits func(*survey.Overview) bool) (overview *survey.Overview) {
 	p.t.Helper()
 	answer := p.request(http.MethodGet, "api/stream", nil)

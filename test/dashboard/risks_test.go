@@ -48,7 +48,7 @@ func TestRemovedReplicaStaysForgotten(t *testing.T) {
 	if plan := p.act(act.Request{Action: "remove", Node: leaves.address()}); keysOf(plan.Risks) != "risk.replicas risk.chain" {
 		t.Errorf("the risks are %v", plan.Risks)
 	}
-	// A picture with this key comes from answers after the removal.
+	// An overview with this key comes from answers after the removal.
 	master.want("OK", "CONFIG", "SET", "min-replicas-to-write", "0")
 	master.want("OK", "SET", "later", "1")
 	now := p.await("the master has the key", func(now *survey.Overview) bool {
@@ -452,7 +452,7 @@ func TestSlotsThatMoveToWeakerPersistenceAreNamed(t *testing.T) {
 	}
 }
 
-// The dashboard's own login has stopped working, so the picture has no memory figure.
+// The dashboard's own login has stopped working, so the overview has no memory usage.
 func TestMaxmemoryIsComparedWithTheServersOwnFigure(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, here, true)

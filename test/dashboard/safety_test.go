@@ -103,7 +103,7 @@ func TestWrongOptionsAreExplained(t *testing.T) {
 	}
 }
 
-// watcherPermissions returns the rights that the manual gives to the dashboard's own account.
+// watcherPermissions returns the permissions that the manual gives to the dashboard's own account.
 func watcherPermissions(t *testing.T) []string {
 	t.Helper()
 	manual, err := os.ReadFile("../../docs/ops/dashboard.md")

@@ -395,7 +395,7 @@ func TestHugeFilesAreRefused(t *testing.T) {
 	if err := os.WriteFile(huge, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Truncate(huge, 1<<30); err != nil { // it takes no room on the disk
+	if err := os.Truncate(huge, 1<<30); err != nil { // it takes no space on the disk
 		t.Fatal(err)
 	}
 	const pool = "a:\n  listen: 127.0.0.1:PORT\n  redis: true\n  servers:\n   - 127.0.0.1:PORT:1\n  aclfile: "

@@ -17,10 +17,10 @@ import (
 	"kvorum/test/peer"
 )
 
-// A server that restarts from its append-only log continues the replication history of its data,
+// A server that restarts from its AOF continues the replication ID of its data,
 // whether it has ended in order or was killed.
 
-// aofOptions returns options for a server that keeps an append-only log and no RDB file.
+// aofOptions returns options for a server that keeps an AOF and no RDB file.
 func aofOptions(more ...string) []string {
 	return append([]string{"--appendonly", "yes", "--save", "", "--repl-backlog-size", "64mb"}, more...)
 }
@@ -34,7 +34,7 @@ func (n *server) kill(t *testing.T) {
 	}
 }
 
-// aofFile returns the path of the newest file of a server's log.
+// aofFile returns the path of the newest file of a server's AOF.
 func (n *server) aofFile(t *testing.T) string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(filepath.Dir(n.Sock()), "appendonlydir", "*.incr.aof"))
@@ -44,13 +44,13 @@ func (n *server) aofFile(t *testing.T) string {
 	return files[0]
 }
 
-// replIDFile returns what is in the history file of a server's log.
+// replIDFile returns what is in the history file of a server's AOF.
 func (n *server) replIDFile(t *testing.T) (text string, err error) {
 	b, err := os.ReadFile(filepath.Join(filepath.Dir(n.Sock()), "appendonlydir", "appendonly.aof.history"))
 	return string(b), err
 }
 
-// cutAOF removes size bytes from the end of a server's log.
+// cutAOF removes size bytes from the end of a server's AOF.
 func (n *server) cutAOF(t *testing.T, size int64) {
 	t.Helper()
 	info, err := os.Stat(n.aofFile(t))
@@ -62,7 +62,7 @@ func (n *server) cutAOF(t *testing.T, size int64) {
 	}
 }
 
-// appendToAOF appends a command to a server's log, as another server could do.
+// appendToAOF appends a command to a server's AOF, as another server could do.
 func (n *server) appendToAOF(t *testing.T, command string) {
 	t.Helper()
 	b, err := os.ReadFile(n.aofFile(t))
@@ -85,7 +85,7 @@ func (n *server) offset(t *testing.T) int64 {
 }
 
 // publish sends messages until the server has ended. Messages are in the stream but not in the
-// log.
+// AOF.
 func publish(t *testing.T, n *server) *sync.WaitGroup {
 	c, err := n.Dial()
 	if err != nil {
@@ -111,7 +111,7 @@ func (n *server) crash(t *testing.T) {
 }
 
 // A master that has ended in order continues with its replicas. This holds for every form of the
-// log's base file, after a rewrite, after CONFIG SET has turned the log on, and after FLUSHALL,
+// AOF's base file, after a rewrite, after CONFIG SET has turned the AOF on, and after FLUSHALL,
 // and also for a master that is itself a replica.
 func TestMasterGoesOnFromItsLog(t *testing.T) {
 	t.Parallel()
@@ -119,7 +119,7 @@ func TestMasterGoesOnFromItsLog(t *testing.T) {
 		name, preamble string
 		late           bool
 		before         [][]string
-		after          bool // the log has commands after the change
+		after          bool // the AOF has commands after the change
 	}{
 		{"rdb base", "yes", false, nil, true},
 		{"commands base", "no", false, nil, true},
@@ -178,7 +178,7 @@ func TestMasterGoesOnFromItsLog(t *testing.T) {
 	}
 }
 
-// After kill -9 the master gets what a replica has more than the log. So no replica needs a full synchronization.
+// After kill -9 the master gets what a replica has more than the AOF. So no replica needs a full synchronization.
 func TestMasterIsKilledAmidWrites(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"no", "everysec", "always"} {
@@ -233,14 +233,14 @@ func TestMasterIsKilledAmidWrites(t *testing.T) {
 }
 
 // If nothing was written before the master was killed, its replicas continue with a partial
-// resynchronization, although the log does not have the last PINGs.
+// resynchronization, although the AOF does not have the last PINGs.
 func TestMasterKilledAtRest(t *testing.T) {
 	m := startNode(t, peer.StartKvorum, aofOptions()...)
 	a, b := startNode(t, peer.StartKvorum), startNode(t, peer.StartOracle)
 	a.follow(t, m.port)
 	b.follow(t, m.port)
 	m.do(t, "SET", "k", "v")
-	m.do(t, "WAIT", "2", "10000") // WAIT sends GETACK, which is not in the log
+	m.do(t, "WAIT", "2", "10000") // WAIT sends GETACK, which is not in the AOF
 	m.do(t, "PUBLISH", "c", "message")
 	m.do(t, "CONFIG", "SET", "repl-ping-replica-period", "3600")
 	inStep(t, m, a, b)
@@ -256,7 +256,7 @@ func TestMasterKilledAtRest(t *testing.T) {
 	}
 }
 
-// The master loses the end of its log, as after a power failure. It gets this part from the replica that has it before
+// The master loses the end of its AOF, as after a power failure. It gets this part from the replica that has it before
 // clients write, and a replica that was behind gets it from the master.
 func TestReplicaAheadOfTheLog(t *testing.T) {
 	t.Parallel()
@@ -305,8 +305,8 @@ func (n *server) hasAll(t *testing.T, had string) {
 	}
 }
 
-// The machine of the master fails without a word, and its log lacks writes that WAIT had confirmed. A real replica does
-// not notice the failure for long. Its backlog may be smaller than what is missing, and its users may have no rights but
+// The machine of the master fails without a word, and its AOF lacks writes that WAIT had confirmed. A real replica does
+// not notice the failure for long. Its backlog may be smaller than what is missing, and its users may have no permissions but
 // those of a replica. The master has all writes again before it takes new ones, and a real Sentinel goes on with this
 // master.
 func TestConfirmedWritesSurviveAPowerFailure(t *testing.T) {
@@ -376,7 +376,7 @@ func watch(t *testing.T, m *server) *redis.SentinelClient {
 	return s
 }
 
-// A replica asks its master only for the part of the stream that its log does not have, also
+// A replica asks its master only for the part of the stream that its AOF does not have, also
 // after kill -9 and after a rewrite, whichever database the stream uses.
 func TestReplicaGoesOnFromItsLog(t *testing.T) {
 	t.Parallel()
@@ -414,7 +414,7 @@ func TestReplicaGoesOnFromItsLog(t *testing.T) {
 	}
 }
 
-// When a replica rewrites its log, the new file says which database the stream uses next.
+// When a replica rewrites its AOF, the new file says which database the stream uses next.
 func TestLogRewrittenByReplica(t *testing.T) {
 	m := startNode(t, peer.StartKvorum)
 	r := startNode(t, peer.StartKvorum, aofOptions()...)
@@ -437,7 +437,7 @@ func TestLogRewrittenByReplica(t *testing.T) {
 	}
 }
 
-// A log to which another server has appended commands claims no replication history.
+// An AOF to which another server has appended commands claims no replication ID.
 func TestForeignLog(t *testing.T) {
 	m := startNode(t, peer.StartKvorum, aofOptions()...)
 	r := startNode(t, peer.StartKvorum)

@@ -103,7 +103,7 @@ func TestEmptyLineIsASignOfLife(t *testing.T) {
 }
 
 // Clients that have subscribed on a replica get the messages that are published on the master, in
-// the right order among the writes. The messages are in no log.
+// the right order among the writes. The messages are in no AOF.
 func TestMessagesReachReplicas(t *testing.T) {
 	t.Parallel()
 	for _, p := range pairs {

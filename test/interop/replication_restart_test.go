@@ -11,7 +11,7 @@ import (
 	"kvorum/test/peer"
 )
 
-// A server that restarts continues the replication history of its data.
+// A server that restarts continues the replication ID of its data.
 
 // saves are options that make a server save its data at its end.
 var saves = []string{"--save", "3600 1"}
@@ -53,7 +53,7 @@ func TestRestartedReplicaGoesOn(t *testing.T) {
 	}
 }
 
-// A master that restarts from its file has a new replication history that its replicas can
+// A master that restarts from its file has a new replication ID that its replicas can
 // continue. Keys that expired meanwhile are deleted in the stream.
 func TestRestartedMasterGoesOn(t *testing.T) {
 	t.Parallel()
@@ -98,7 +98,7 @@ func TestRestartedMasterGoesOn(t *testing.T) {
 	}
 }
 
-// DEBUG RELOAD changes neither the replication history nor the links.
+// DEBUG RELOAD changes neither the replication ID nor the links.
 func TestReloadIsNoRestart(t *testing.T) {
 	m, r := startNode(t, peer.StartKvorum), startNode(t, peer.StartKvorum)
 	r.follow(t, m.port)

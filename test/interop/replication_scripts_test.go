@@ -20,7 +20,7 @@ import (
 	"kvorum/test/peer"
 )
 
-// Masters before Redis 7 may send scripts in place of what they change, and write them to their logs. No
+// Masters before Redis 7 may send scripts in place of what they change, and write them to their AOFs. No
 // such server is at hand, so the stream stands here.
 
 const pushAll = "return redis.call('rpush', KEYS[1], unpack(ARGV))"
@@ -52,7 +52,7 @@ func streamWithScripts(failing bool) (stream []byte) {
 	return stream
 }
 
-// A replica runs the scripts of an old master. Its data, those of its own replicas, and those that its log
+// A replica runs the scripts of an old master. Its data, those of its own replicas, and those that its AOF
 // gives are the ones that a real replica has.
 func TestScriptsOfOldMasters(t *testing.T) {
 	t.Parallel()
@@ -73,8 +73,8 @@ func TestScriptsOfOldMasters(t *testing.T) {
 	}
 }
 
-// The log of an old master, with its scripts, gives the data that a real server makes of it. Redis 7.0
-// crashes if a script in a log fails.
+// The AOF of an old master, with its scripts, gives the data that a real server makes of it. Redis 7.0
+// crashes if a script in an AOF fails.
 func TestScriptsInOldLogs(t *testing.T) {
 	t.Parallel()
 	digests := map[string]string{}
@@ -95,7 +95,7 @@ func TestScriptsInOldLogs(t *testing.T) {
 	}
 }
 
-// A replica that is killed amid the scripts of an old master, and comes back with its log, runs each of them
+// A replica that is killed amid the scripts of an old master, and comes back with its AOF, runs each of them
 // once: it goes on at its offset, or begins anew.
 func TestReplicaIsKilledAmidScripts(t *testing.T) {
 	t.Parallel()

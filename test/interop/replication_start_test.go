@@ -210,7 +210,7 @@ func TestReplicaWhoseUserMayNotWriteCannotReplaceTheData(t *testing.T) {
 	replica.await(t, "diverged_files_saved", "1")
 }
 
-// The master has no room for two data sets, and its source fails during the full resync.
+// The master has no memory for two data sets, and its source fails during the full resync.
 func TestRecoveryFallsBackOnTheNextReplicaAndThenOnTheFiles(t *testing.T) {
 	t.Parallel()
 	for count, keys := range map[int]string{1: "100", 2: "200"} {

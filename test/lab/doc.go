@@ -10,7 +10,7 @@
 //	sweep_test.go      the table of deployments, faults and durations
 //	faults_test.go     how each fault is caused
 //	clients_test.go    the kinds of applications
-//	checks_test.go     how a row is judged
+//	checks_test.go     how a row is checked
 //	load_test.go       slow links, a client that saturates them, and the checks for that
 //	operations_test.go the sweep of tools
 //	operator_test.go, layout_test.go, ledger_test.go   helpers of the remaining tests

@@ -35,7 +35,7 @@ type task struct {
 }
 
 var operations = []operation{
-	// Before its second INFO, del-node is between two looks at the node.
+	// Before its second INFO, del-node is between two polls of the node.
 	{"del-node", "cluster", deleteReplica, shardTags, map[string]int{"INFO": 5, "CLUSTER RESET": 1, "CLUSTER FORGET": 8}},
 	{"drain", "cluster", drainMaster, shardTags[:2], map[string]int{"CLUSTER MIGRATESLOTS": 2}},
 	{"spread", "cluster", spreadMasters, shardTags, map[string]int{"CLUSTER FAILOVER": 1}},
@@ -173,7 +173,7 @@ func (op operation) disturb(l *Lab, d disturbance) {
 	}
 }
 
-// try runs and judges the operation. The hook gets the commands of its first attempt, one at a time; failed is about that attempt.
+// try runs and checks the operation. The hook gets the commands of its first attempt, one at a time; failed is about that attempt.
 func (op operation) try(l *Lab, newHook func() func(line string)) (failed bool) {
 	l.Deploy(op.args+" --sync --no-tls", "cluster-spread-delay 0", "repl-diskless-sync-delay 0")
 	l.Await(l.Settled)

@@ -10,7 +10,7 @@ import (
 )
 
 // The sweep: each deployment, under each fault, at each place, for each duration. All kinds of clients write meanwhile
-// (clients_test.go), and checks judge the result (checks_test.go, load_test.go). To extend it, add a line to one of the tables.
+// (clients_test.go), and checks verify the result (checks_test.go, load_test.go). To extend it, add a line to one of the tables.
 
 // deployment has the arguments of kvorum init, and the times that the manual states for the result.
 type deployment struct {

@@ -32,14 +32,14 @@ func startExporter(t *testing.T) string {
 // ofExporter matches the metrics that the exporter gives about itself.
 var ofExporter = regexp.MustCompile(`^redis_(exporter_|target_|last_key_groups_scrape_)`)
 
-// restless matches the series whose values change between two looks: time passes, and looking is load. The others
+// restless matches the series whose values change between two scrapes: time passes, and scraping is load. The others
 // must be equal.
 var restless = regexp.MustCompile(`^redis_(allocator_|mem_|memory_used_|cpu_|net_|uptime_|start_time_|db_avg_ttl|client_recent_|connected_clients|` +
 	`connections_received|commands_processed|total_(reads|writes|error)|io_threaded|errors_total\{err="ERR"|latency_|.*slow|.*offset|.*backlog_history|` +
 	`aof_pending_bio|aof_buffer|pubsub_channels|lazyfree_|.*lag_seconds|.*seconds_ago|.*\{cmd="(info|ping|publish|replconf|client\||config\||latency\||slowlog\||cluster\|info))`)
 
 // Every series of the exporter is there with its name, type and labels, and with its value unless that changes all the time. The page
-// is read between two looks of the exporter, and must have what both have.
+// is read between two scrapes of the exporter, and must have what both have.
 func TestPageHasAllThatTheExporterGives(t *testing.T) {
 	t.Parallel()
 	exporter, d, later := startExporter(t), startDeployment(t), laterMetrics(t)

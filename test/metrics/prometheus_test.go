@@ -164,7 +164,7 @@ func TestPrometheusReadsADeployment(t *testing.T) {
 	})
 }
 
-// Each alert fires for the figures that it is about, and the file of these tests leaves no alert out.
+// Each alert fires for the metrics that it is about, and the file of these tests leaves no alert out.
 func TestPromtoolAcceptsTheAlerts(t *testing.T) {
 	needPrometheus(t)
 	const tests = "testdata/alerts_test.yml"

@@ -3,7 +3,7 @@
 //	clients ─► kvorum proxy ─┬─► old servers ◄── relay ◄─┬─ kvorum cluster import
 //	                         └─► cluster ◄───────────────┘
 //
-// Codis is played by a dashboard and servers of the tests (stage_test.go). CODIS_BIN names a folder with the real codis-dashboard and
+// Codis is played by a dashboard and servers of the tests (stage_test.go). CODIS_BIN names a directory with the real codis-dashboard and
 // codis-server, which the same tests then use instead.
 //
 // The import reaches the old servers through relays, which hold it up at a chosen request. So a test can kill or stop any process

@@ -18,7 +18,7 @@ import (
 	"kvorum/test/peer"
 )
 
-// The process that becomes the first one in a box gets these folders.
+// The process that becomes the first one in a box gets these directories.
 const (
 	boxEnv    = "KVORUM_BOX"    // with the files of the box, which are in /box there
 	sourceEnv = "KVORUM_SOURCE" // with go.mod, which is /box/source there
@@ -142,7 +142,7 @@ func runBox(t *testing.T, script string, files map[string]string) (output string
 	return string(out), err
 }
 
-const home = "/run/reader" // home folder of the user in a box
+const home = "/run/reader" // home directory of the user in a box
 
 var errNoOverlay = errors.New("this system cannot lay one folder over another")
 

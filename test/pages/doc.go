@@ -2,8 +2,8 @@
 //
 //	page ─► blocks of code, in order ─► one shell ─► all end with status 0, and print what the page shows
 //
-// Each page has a copy of this system for itself: an overlay over the root folder, with its own processes and network,
-// where the package is installed, ports and folders are free, and a small program stands in for systemctl. So the blocks
+// Each page has a copy of this system for itself: an overlay over the root directory, with its own processes and network,
+// where the package is installed, ports and directories are free, and a small program stands in for systemctl. So the blocks
 // run as they stand. Nothing outside of the copy changes, and all of it is gone at the end.
 //
 // What a reader has done before a block, the file testdata/PAGE.sh does: under a heading of the page, in a line that begins

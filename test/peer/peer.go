@@ -7,7 +7,7 @@
 //	VALKEY_SERVER      valkey-server of Valkey 9, for tests about what only this server has
 //	REDIS8_SERVER      redis-server of Redis 8.8, likewise
 //
-// Every server listens on a Unix socket in a folder of its own, so tests need no ports and can
+// Every server listens on a Unix socket in a directory of its own, so tests need no ports and can
 // run at the same time. A process ends with the test that has started it. Signals are sent only
 // to processes that this package has started.
 //
@@ -122,7 +122,7 @@ func buildKvorum() {
 	}
 }
 
-// moduleRoot returns the folder of go.mod. A test runs in the folder of its package.
+// moduleRoot returns the directory of go.mod. A test runs in the directory of its package.
 func moduleRoot() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {
@@ -237,7 +237,7 @@ func start(t testing.TB, bin string, program, args []string, ours bool) *Server 
 }
 
 // begin starts the process and waits until it answers. The process ends with the test, and its
-// folder is removed.
+// directory is removed.
 func (s *Server) begin(t testing.TB, dir string) {
 	t.Helper()
 	if err := s.launch(); err != nil {

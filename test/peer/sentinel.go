@@ -53,7 +53,7 @@ func (s *Server) Stacks() string {
 	}
 	stacks := ""
 	for end := time.Now().Add(10 * time.Second); time.Now().Before(end) && strings.Count(stacks, "\ngoroutine ") < 2; {
-		time.Sleep(20 * time.Millisecond) // between two looks at the log
+		time.Sleep(20 * time.Millisecond) // between two checks of the log
 		_, stacks, _ = strings.Cut(s.log.Text(), title)
 	}
 	return stacks

@@ -3,7 +3,7 @@
 //	test, go-redis, redis-cli ──► kvorum proxy ──► redis-server, kvorum server
 //	                        └───► nutcracker ────┘   the same requests, to compare
 //
-// All of them listen on Unix sockets in folders of the tests, so that no test needs a port.
+// All of them listen on Unix sockets in directories of the tests, so that no test needs a port.
 //
 // Tests only; no package of the program may import it.
 package proxy

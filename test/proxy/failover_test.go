@@ -108,7 +108,7 @@ func (cs *counters) round(c *peer.Conn, client int, values []acked.Counter) bool
 	return !cs.t.Failed()
 }
 
-// check judges the reply to an increment, and the value that was read behind it.
+// check verifies the reply to an increment, and the value that was read behind it.
 func (cs *counters) check(counter *acked.Counter, reply string, now int64) error {
 	var findings []error
 	switch n, err := strconv.ParseInt(reply, 10, 64); {

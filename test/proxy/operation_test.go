@@ -122,7 +122,7 @@ func TestReload(t *testing.T) {
 	waiter.WantNext("[l a]")
 }
 
-// The users of an ACL file have their rights and limits, and lose them when the file is read again.
+// The users of an ACL file have their permissions and limits, and lose them when the file is read again.
 func TestUsersOfAFile(t *testing.T) {
 	t.Parallel()
 	all, file := servers(t, 2), filepath.Join(t.TempDir(), "users.acl")

@@ -48,7 +48,7 @@ func (p *pool) text(t testing.TB) (file []byte, sock string) {
 	return b.Bytes(), sock
 }
 
-// shortDir returns a folder whose name is short enough for the path of a Unix socket, whatever the test is called.
+// shortDir returns a directory whose name is short enough for the path of a Unix socket, whatever the test is called.
 func shortDir(t testing.TB) string {
 	dir, err := os.MkdirTemp("", "kv")
 	if err != nil {

@@ -327,7 +327,7 @@ func TestSubscriberThatDoesNotRead(t *testing.T) {
 	const messageBytes = 64 << 10
 	for name, test := range map[string]struct {
 		args         []string
-		lower, upper int // megabytes that are published before the end; most leaves room for the buffers of sockets
+		lower, upper int // megabytes that are published before the end; upper allows for the buffers of sockets
 	}{
 		"hard limit":    {[]string{"--client-output-buffer-limit", "pubsub 2mb 0 0"}, 2, 8},
 		"soft limit":    {[]string{"--client-output-buffer-limit", "pubsub 0 1mb 1"}, 1, 8},

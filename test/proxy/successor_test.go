@@ -274,7 +274,7 @@ func (c *counter) incr() (text, want string) {
 // waysToCount are single steps of clients with different habits.
 var waysToCount = map[string]func(c *counter) error{
 	"single": func(c *counter) error { return c.exchange(c.incr()) },
-	"pipeline": func(c *counter) error { // a reply is always due, and a request is always incomplete
+	"pipeline": func(c *counter) error { // a reply is always pending, and a request is always incomplete
 		const depth = 50
 		text, wanted := "", []string(nil)
 		if c.count == 0 {

@@ -161,7 +161,7 @@ func TestWritesWaitForMinReplicasToWrite(t *testing.T) {
 	master.Want("CONFIG SET min-replicas-to-write 2", "OK")
 	waits.Say("INCR n")
 	master.Await("INFO errorstats", "errorstat_NOREPLICAS")
-	for range 100 { // if each write waited for its timeout, that of the patient client would end, too
+	for range 100 { // if each write waited for its timeout, that of the client with the long one would end, too
 		timesOut.Want("INCR n", "-")
 		timesOut.AwaitIs("GET n", "0")
 	}

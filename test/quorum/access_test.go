@@ -112,7 +112,7 @@ func (c conn) await(request, part string, explain func()) {
 	wait.For(c.t, request+" gives "+part, func() bool { return strings.Contains(c.do(request), part) }, explain)
 }
 
-// fill leaves a server no room for clients, and closes all its connections but the one that it returns.
+// fill leaves a server no capacity for clients, and closes all its connections but the one that it returns.
 func (m *member) fill() conn {
 	admin := m.send("CONFIG SET maxclients 1").want("OK")
 	admin.do("CLIENT KILL TYPE normal")

@@ -1,5 +1,5 @@
 // Package quorum checks min-sync-replicas with real processes: what clients are told, elections with operators, Sentinels and
-// clusters, and recorded histories under faults, which a checker for linearizability (porcupine) judges.
+// clusters, and recorded histories under faults, which a checker for linearizability (porcupine) verifies.
 //
 // A random operator (operator_test.go) takes the steps of the manual between and during faults. It also runs asynchronous deployments
 // with the default settings, which must lose no write that all replicas have acknowledged (async_test.go).

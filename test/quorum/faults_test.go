@@ -84,7 +84,7 @@ func (o *operator) schedule(events []event) {
 	o.advanceFault()
 }
 
-// advanceFault carries out the events that are due. An event may wait for something, and the next one does not begin meanwhile.
+// advanceFault carries out the events that are ready. An event may wait for something, and the next one does not begin meanwhile.
 func (o *operator) advanceFault() {
 	if o.inEvent {
 		return
@@ -115,7 +115,7 @@ func (o *operator) cut(what string, block func()) []event {
 	return []event{{do: func() { block(); o.note("fault: %s", what) }}, {after: o.outage(), do: heal}}
 }
 
-// partition lets no other host hear that of a server. deaf says that it hears nothing either.
+// partition lets no other host hear that of a server. bothWays says that it hears nothing either.
 func (o *operator) partition(n *node, bothWays bool) []event {
 	return o.cut(n.host+" is partitioned", func() {
 		o.net.Isolate(n.machine, true, bothWays)

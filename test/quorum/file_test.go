@@ -48,7 +48,7 @@ func TestStateFileThatCannotBeWritten(t *testing.T) {
 	t.Parallel()
 	m := startMember(t, nil, "127.0.0.1", true, "--min-sync-timeout", "200")
 	m.want("SET x 1", "OK")
-	obstacle := m.stateFile() + ".new" // a folder in the place of the new file fails each write, also for root
+	obstacle := m.stateFile() + ".new" // a directory in the place of the new file fails each write, also for root
 	m.must(os.Mkdir(obstacle, 0o755))
 	m.want("CONFIG SET min-sync-replicas 1", "OK")
 	replica := startMember(t, nil, "127.0.0.1", true, append(m.asMaster(), longTimeout...)...)

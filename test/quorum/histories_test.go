@@ -100,7 +100,7 @@ func (d *deployment) master(g group) *member {
 }
 
 // awaitWhole waits until all servers count, and all Sentinels or nodes know the masters. It does not wait until they have settled:
-// the history would grow for the ten seconds between two looks of a Sentinel at a replica.
+// the history would grow for the ten seconds between two polls of a replica by a Sentinel.
 func (d *deployment) awaitWhole() {
 	d.t.Helper()
 	wait.For(d.t, "the deployment is whole", func() bool {

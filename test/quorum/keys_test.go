@@ -147,7 +147,7 @@ func TestOpenSlotSurvivesFailovers(t *testing.T) {
 	to.setSlot("IMPORTING " + from.id())
 	from.setSlot("MIGRATING " + to.id())
 	from.want(migrateTo(to, "{b}moved"), "OK")
-	from.want(migrateTo(to, "{b}both")+" COPY", "OK") // as if the master had failed before its DEL was safe
+	from.want(migrateTo(to, "{b}both")+" COPY", "OK") // as if the master had failed before its DEL was committed
 	to.send("ASKING", "SET {b}moved confirmed").want("OK", "OK")
 
 	all := slices.Concat(source, target, redis)

@@ -65,7 +65,7 @@ func (o *operator) within(limit time.Duration, what string, lacks func() string)
 		case asked.Sub(since) > limit:
 			o.fail("waited %v in vain until %s: %s", limit, what, missing)
 		}
-		time.Sleep(pause) // between two looks at the condition
+		time.Sleep(pause) // between two checks of the condition
 	}
 }
 
@@ -154,7 +154,7 @@ func (o *operator) readAdvice() {
 				clear(o.advised)
 				return
 			}
-			since = time.Now() // SYNCGROUP SALVAGE interrupts an election, so it is not asked at each look
+			since = time.Now() // SYNCGROUP SALVAGE interrupts an election, so it is not asked at each poll
 		}
 		standing[a] = since
 	}

@@ -199,7 +199,7 @@ func TestProgramsGetErrors(t *testing.T) {
 	}
 }
 
-// A replica of a replica does not count, and shows what is safe. A server that starts with a copy of a member's file takes a new ID.
+// A replica of a replica does not count, and shows what is committed. A server that starts with a copy of a member's file takes a new ID.
 func TestChainsAndCopiedFiles(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 2)

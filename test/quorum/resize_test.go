@@ -23,7 +23,7 @@ func (o *operator) manage(at *node, args ...string) (failure string) {
 	return unless(process.ExitCode() == 0, "status %d: %s", process.ExitCode(), last)
 }
 
-// insist is until for actions that are too costly to repeat at each look.
+// insist is until for actions that are too costly to repeat at each poll.
 func (o *operator) insist(what string, attempt func() string) {
 	o.t.Helper()
 	var triedAt time.Time

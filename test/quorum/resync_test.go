@@ -13,7 +13,7 @@ import (
 
 // Failures during a full resync.
 
-// withoutHeadroom returns a group with 100 keys whose replicas have no room for two data sets.
+// withoutHeadroom returns a group with 100 keys whose replicas have no memory for two data sets.
 func withoutHeadroom(t *testing.T) group {
 	g := startGroup(t, 3, "--repl-diskless-load", "flush-before-load", "--repl-backlog-size", "16kb", "--rdbcompression", "no", "--save", "")
 	for i := range 100 {

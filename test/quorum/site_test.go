@@ -228,7 +228,7 @@ func (n *node) do(words ...string) string {
 	}
 	v, err := c.Do(words...)
 	if err != nil {
-		n.release() // the operator needs room for another connection
+		n.release() // the operator needs capacity for another connection
 		return "-" + err.Error()
 	}
 	return text(v)

@@ -136,7 +136,7 @@ func (o *operator) stop(nodes ...*node) {
 	for _, n := range nodes {
 		n.down = true
 	}
-	// advanceFault comes before each look, and leaves servers alone that are down.
+	// advanceFault comes before each poll, and leaves servers alone that are down.
 	o.until("the servers exit", func() string {
 		left := where(nodes, func(n *node) bool { return n.Alive() })
 		if time.Since(signalledAt) > 3*time.Second { // a server does not exit while it writes its first AOF

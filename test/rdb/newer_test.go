@@ -27,7 +27,7 @@ import (
 	"kvorum/test/peer"
 )
 
-// The folder testdata has files of newer servers, and beside each a text with everything that the
+// The directory testdata has files of newer servers, and beside each a text with everything that the
 // server itself said about its keys:
 //
 //	key DATABASE NAME TYPE DUE FREQUENCY CONTENT

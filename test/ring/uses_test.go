@@ -84,7 +84,7 @@ func TestManualHasTheSmallestUsers(t *testing.T) {
 }
 
 // A failover works if all processes want a password, and if replicas and Sentinels have users with the
-// documented rights only.
+// documented permissions only.
 //
 //kvorum:also peers-long
 func TestPasswords(t *testing.T) {

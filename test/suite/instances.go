@@ -11,11 +11,11 @@ import (
 )
 
 // The Sentinel tests have a runner of their own, ./runtest-sentinel, which starts five servers and
-// five Sentinels before the first test. Here the unit tests/FOLDER/tests/NAME.tcl is called
-// FOLDER/NAME, such as sentinel/00-base. In the temporary tree:
+// five Sentinels before the first test. Here the unit tests/DIR/tests/NAME.tcl is called
+// DIR/NAME, such as sentinel/00-base. In the temporary tree:
 //
 //	tests/instances.tcl    a copy, with our ports
-//	tests/FOLDER/          real directory
+//	tests/DIR/             real directory
 //	  tmp/                 real, empty: the runner puts the processes' directories here
 //	  tests/               copies, with directives in the words of 7.2 (oldWords); the unit's own
 //	                       also without what its lines of code say (withoutCode)
@@ -26,14 +26,14 @@ import (
 // Results are lines "TIME> NAME: OK" and "TIME> NAME: FAILED: text". Errors outside of a test are
 // lines "FAILED: text". The line "GOOD! No errors." or "WARNING N test(s) failed." ends the run.
 
-// ownRunner splits the name of a unit with a runner of its own into folder and name. For other units
+// ownRunner splits the name of a unit with a runner of its own into directory and name. For other units
 // ok is false.
 func ownRunner(unit string) (subdir, name string, ok bool) {
 	subdir, name, _ = strings.Cut(unit, "/")
 	return subdir, name, subdir == "sentinel"
 }
 
-// unitFile returns the path of a unit below the folder tests.
+// unitFile returns the path of a unit below the directory tests.
 func unitFile(unit string) string {
 	if subdir, name, ok := ownRunner(unit); ok {
 		return filepath.Join(subdir, "tests", name+".tcl")
@@ -76,7 +76,7 @@ func (k kinds) starter(src, program string) string {
 }
 
 // addInstances changes the temporary tree dir for a unit with a runner of its own, whose tests are in
-// folder.
+// directory.
 func addInstances(dir, subdir string, o options, unit string, skips []skipLine) error {
 	tests, src := filepath.Join(dir, "tests"), filepath.Join(dir, "src")
 	for _, path := range []string{filepath.Join(tests, subdir), filepath.Join(tests, "instances.tcl")} {
@@ -122,7 +122,7 @@ func addInstances(dir, subdir string, o options, unit string, skips []skipLine) 
 	return nil
 }
 
-// copyTests copies a folder of tests. Its path is below to and from, which are the folders tests of
+// copyTests copies a directory of tests. Its path is below to and from, which are the directories tests of
 // the temporary tree and of the checkout.
 func copyTests(to, from, subdir, unit string, skips []skipLine) error {
 	return filepath.WalkDir(filepath.Join(from, subdir), func(path string, e fs.DirEntry, err error) error {

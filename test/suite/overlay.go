@@ -21,7 +21,7 @@ import (
 //	  assets/    real directory
 //	    *.conf   copies, with newDefaults
 //	    *        links to the checkout's entries
-//	  UNIT.tcl   the unit's own file: a copy in the words of 7.2 (adapt). The folders above it are
+//	  UNIT.tcl   the unit's own file: a copy in the words of 7.2 (adapt). The directories above it are
 //	             real directories with links to all other entries
 //	  tmp/       real, empty: the suite puts server directories and logs here
 
@@ -126,14 +126,14 @@ func copyAssets(to, from string) error {
 	return nil
 }
 
-// firstDir returns the folder below tests that a unit is in.
+// firstDir returns the directory below tests that a unit is in.
 func firstDir(unit string) string {
 	dir, _, _ := strings.Cut(unit, "/")
 	return dir
 }
 
-// copyUnit makes the folders of the unit's file below the directory to, with links to all entries of
-// the same folders below from, and a copy of the file, changed by adapt.
+// copyUnit makes the directories of the unit's file below the directory to, with links to all entries of
+// the same directories below from, and a copy of the file, changed by adapt.
 func copyUnit(to, from, unit string, skips []skipLine) error {
 	if _, _, ok := ownRunner(unit); ok {
 		return linkEntries(to, from, func(name string) bool { return name == firstDir(unit) })

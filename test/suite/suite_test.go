@@ -96,7 +96,7 @@ func TestUnusedAndNeedlessLines(t *testing.T) {
 	}
 }
 
-// writeFiles writes files, which may be scripts, and makes the folders that they need.
+// writeFiles writes files, which may be scripts, and makes the directories that they need.
 func writeFiles(t *testing.T, dir string, texts map[string]string) {
 	t.Helper()
 	for path, text := range texts {

@@ -17,7 +17,7 @@ var (
 	histograms = regexp.MustCompile(`(?m)^#(\.#)?%.*\n|^.*rps=.*\r|^ +\r`)
 )
 
-// shape returns the output of a benchmark without figures, progress and lines of histograms.
+// shape returns the output of a benchmark without numbers, progress and lines of histograms.
 func shape(out string) string {
 	return blanks.ReplaceAllString(histograms.ReplaceAllString(number.ReplaceAllString(out, "#"), ""), " ")
 }

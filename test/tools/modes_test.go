@@ -13,7 +13,7 @@ import (
 	"kvorum/test/peer"
 )
 
-// Special modes, each with arguments behind the server's. DIR is a folder of the test.
+// Special modes, each with arguments behind the server's. DIR is a directory of the test.
 const modeCalls = `
 --scan
 --scan --pattern key:1?

@@ -63,7 +63,7 @@ func (d *directory) step(step string) {
 		d.use(peer.StartCommand(t, os.Getenv("KVORUM_RELEASED"), "server", conf))
 	case "redis":
 		d.use(peer.StartOracle(t, "--dir", d.root+"/d", "--appendonly", rest))
-	case "replica": // gives the server a replication history
+	case "replica": // gives the server a replication ID
 		port := configfile.Read(d.root, []string{conf}).Config.Int("port")
 		replica := peer.StartKvorum(t, "--bind", "127.0.0.1", "--port", strconv.Itoa(peer.ReservePort(t)), "--replicaof", "127.0.0.1", strconv.Itoa(int(port)))
 		c := dial(t, replica)

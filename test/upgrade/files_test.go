@@ -16,7 +16,7 @@ import (
 type source struct {
 	name  string
 	flags []string // options for the server that loads the data
-	aof   bool     // an append-only log; otherwise an RDB file
+	aof   bool     // an AOF; otherwise an RDB file
 }
 
 // sources are the ways of all versions; data.txt has a section for each.
@@ -25,7 +25,7 @@ var sources = []source{
 	{name: "appendonlydir", aof: true}, {name: "commands/appendonlydir", aof: true},
 }
 
-// versions returns the folders of testdata that have the data of a version.
+// versions returns the directories of testdata that have the data of a version.
 func versions(t *testing.T) []string {
 	t.Helper()
 	dirs := samples(t, "data.txt")
@@ -82,7 +82,7 @@ func TestStoredDataLoadWhole(t *testing.T) {
 	}
 }
 
-// The log of each version still names the replication history of its data, so that replicas need
+// The AOF of each version still names the replication ID of its data, so that replicas need
 // no full synchronization.
 func TestLogGoesOnWithItsHistory(t *testing.T) {
 	t.Parallel()
@@ -126,7 +126,7 @@ func readSections(t *testing.T, path string) map[string][]string {
 	return sections
 }
 
-// copyOut copies a file or folder that a server has written into testdata.
+// copyOut copies a file or directory that a server has written into testdata.
 func copyOut(t *testing.T, from, to string) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {

@@ -19,7 +19,7 @@ var (
 	releasedTree = flag.String("tree", "", "with -write: the source tree of that binary; without it, only data files are written")
 )
 
-// TestWrite writes the folder of a released version; see the package doc. `make arm64-test` uses it for each architecture.
+// TestWrite writes the directory of a released version; see the package doc. `make arm64-test` uses it for each architecture.
 func TestWrite(t *testing.T) {
 	if *writeTo == "" {
 		t.Skip("writes a folder of testdata when -write names it")
@@ -62,8 +62,8 @@ func writeDump(t *testing.T, version int, to string) []string {
 	return c.describe()
 }
 
-// writeAOF lets the server write a log while it has a replica: a base with half of the data, and
-// commands after it. It returns the data and their replication history.
+// writeAOF lets the server write an AOF while it has a replica: a base with half of the data, and
+// commands after it. It returns the data and their replication ID.
 func writeAOF(t *testing.T, preamble, to string) (lines, replIDs []string) {
 	t.Helper()
 	dir := t.TempDir()

@@ -74,7 +74,7 @@ var (
 	summaryLine    = regexp.MustCompile(`(\d+) equal, (\d+) different, (\d+) not compared`)
 )
 
-// sums returns the figures of all comparisons.
+// sums returns the counters of all comparisons.
 func (o outcome) sums() (equal, different, busy int) {
 	for _, m := range summaryLine.FindAllStringSubmatch(o.text, -1) {
 		for i, sum := range []*int{&equal, &different, &busy} {

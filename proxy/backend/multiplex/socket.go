@@ -16,7 +16,7 @@ import (
 // socket is one connection. One goroutine writes to it, and another one reads.
 type socket struct {
 	mu          sync.Mutex
-	changed     sync.Cond // tells the writer of batches and of SELECT's reply, the reader of room, and both of the end
+	changed     sync.Cond // tells the writer of batches and of SELECT's reply, the reader of free space, and both of the end
 	conn        net.Conn  // nil until the connection is made
 	ended       bool
 	members     []*Member        // the oldest first
@@ -40,7 +40,7 @@ type pendingReplies struct {
 }
 
 const (
-	readBytes      = 64 << 10 // room for one read
+	readBytes      = 64 << 10 // buffer space for one read
 	undeliveredMax = 2 << 20  // the reader waits while receivers have not dealt with so many bytes
 	unknownDB      = -1
 )

@@ -1,5 +1,5 @@
 // Package box runs containers of the image without a container engine: umoci unpacks the image, and each container is a
-// process with namespaces of its own and the image as its root folder.
+// process with namespaces of its own and the image as its root directory.
 //
 //	Main ─► Unpack ─► NewNetwork ─► Network.AddHost ─► Start ─► Exec, Signal, Status
 //
@@ -25,7 +25,7 @@ import (
 	"time"
 )
 
-// pollInterval is the pause between two looks at a process in /proc. wait.For cannot do this: it ends the test, and containers are
+// pollInterval is the pause between two checks of a process in /proc. wait.For cannot do this: it ends the test, and containers are
 // also started and ended by other goroutines than the test's.
 const pollInterval = 5 * time.Millisecond
 
@@ -76,7 +76,7 @@ type Image struct {
 	Cwd  string
 }
 
-// Unpack unpacks the image with a tag, such as "0.1.0-amd64", into a folder that lasts as long as the test process.
+// Unpack unpacks the image with a tag, such as "0.1.0-amd64", into a directory that lasts as long as the test process.
 func Unpack(tag string) (*Image, error) {
 	dir, err := os.MkdirTemp("", "image")
 	if err != nil {
@@ -93,13 +93,13 @@ func Unpack(tag string) (*Image, error) {
 	return &config.Process, json.Unmarshal(text, &config)
 }
 
-// Mount is a file or a folder of this machine in a container.
+// Mount is a file or a directory of this machine in a container.
 type Mount struct {
 	From, To string
 	ReadOnly bool
 }
 
-// Spec describes a container. Its root folder is read-only.
+// Spec describes a container. Its root directory is read-only.
 type Spec struct {
 	Image       *Image
 	Host        *Host
@@ -126,7 +126,7 @@ func quoted(words ...string) string {
 	return strings.Join(all, " ")
 }
 
-// script returns the commands that build the root folder under scratch and become the container's process.
+// script returns the commands that build the root directory under scratch and become the container's process.
 func (s *Spec) script(scratch string) string {
 	root := scratch + "/root"
 	lines := []string{
@@ -156,7 +156,7 @@ func (s *Spec) script(scratch string) string {
 	}, command, s.Args)...)), "\n")
 }
 
-// Start starts a container, and returns when its process has the image as its root folder, or has ended.
+// Start starts a container, and returns when its process has the image as its root directory, or has ended.
 func Start(s Spec) (*Container, error) {
 	scratch, err := os.MkdirTemp("", "container")
 	if err != nil {
@@ -178,7 +178,7 @@ func Start(s Spec) (*Container, error) {
 		if inside, err := os.Stat(fmt.Sprintf("/proc/%d/root", c.cmd.Process.Pid)); err == nil && !os.SameFile(inside, outside) {
 			break
 		}
-		time.Sleep(pollInterval) // the kernel has no event for a change of the root folder
+		time.Sleep(pollInterval) // the kernel has no event for a change of the root directory
 	}
 	return c, err
 }

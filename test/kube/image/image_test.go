@@ -50,7 +50,7 @@ func newEngine(t *testing.T) *engine {
 	return e
 }
 
-// volume returns a new folder with an owner and a mode.
+// volume returns a new directory with an owner and a mode.
 func (e *engine) volume(owner int, mode os.FileMode) string {
 	dir := e.TempDir()
 	e.must(os.Chown(dir, owner, owner))
@@ -385,7 +385,7 @@ func TestImageWithBashRunsScriptsOfCharts(t *testing.T) {
 	c.await("PONG a", "/bin/sh", "-ec", `echo "$(timeout 5 redis-cli -p 7001 ping | head -n1 | awk '{print $1}' | sed 's/x//' | grep PONG) $(hostname)"`)
 }
 
-// A container that begins as root enters its data folder, and starts anew as another user.
+// A container that begins as root enters its data directory, and starts anew as another user.
 func TestRelativeDataDirIsEnteredOnce(t *testing.T) {
 	e := newEngine(t)
 	dir := e.volume(0, 0o777)

@@ -139,7 +139,7 @@ func TestOneServerKeepsItsPasswordAndItsData(t *testing.T) {
 	}
 }
 
-// Loading takes longer than the probes have patience with a server that does not answer.
+// Loading takes longer than the probes wait for a server that does not answer.
 func TestNoProbeKillsAServerThatLoads(t *testing.T) {
 	const strictProbe = "{periodSeconds: 2, failureThreshold: 5}"
 	values := []string{"{architecture: standalone, commonConfiguration: 'save 3600 1', master: {startupProbe: " + strictProbe + ", livenessProbe: " + strictProbe + "}}"}

@@ -24,7 +24,7 @@ type conn struct {
 
 	unsent        []byte
 	ending        error // what follows unsent: io.EOF for a FIN, or errReset
-	transmitting  bool  // a call of transmit is due
+	transmitting  bool  // a call of transmit is scheduled
 	losses        int   // its failures in a row
 	inFlight      []packet
 	bytesInFlight int
