@@ -188,7 +188,7 @@ func readAccess(word string) (access Access, text string, ok bool) {
 	return access, text, found && access != 0
 }
 
-// addKeys adds a pattern of keys. A pattern that is there gets more rights.
+// addKeys adds a pattern of keys. A pattern that is there gets more permissions.
 func (s *selector) addKeys(text string, access Access) error {
 	if s.allKeys {
 		return errAfterAllKeys

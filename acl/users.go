@@ -217,7 +217,7 @@ func (us *Users) Delete(names []string) (gone []*User) {
 	return gone
 }
 
-// bury takes all rights from a user who was deleted.
+// bury takes all permissions from a user who was deleted.
 func (us *Users) bury(u *User) {
 	r := newRules(us.Commands, false)
 	r.gone = true

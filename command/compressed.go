@@ -8,7 +8,7 @@ import (
 // Compressed values (data/keyspace/compress.go). The lookups of a Ctx hide them from handlers:
 //
 //	Read, ReadKey, Peek           a temporary plain record, which lives until the handler returns; a value that is read
-//	                              often is expanded for good, if there is room
+//	                              often is expanded for good, if there is headroom
 //	Write, ReadWrite              the value is expanded for good
 //	WriteKey, PeekKey,            the stored record, for commands that do not look at the value: the accessors of package
 //	ReadNoTouch, FindIn, DB.Find  object fail on it if it is compressed, unless the handler calls Plain

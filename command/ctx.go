@@ -30,7 +30,7 @@ type Stats struct {
 	EvictedKeys uint64
 	Errors      uint64
 
-	ExpiredFields uint64 // fields of hashes that were removed because they were due
+	ExpiredFields uint64 // fields of hashes that were removed because they had expired
 
 	OnError func(text string) // called with each error reply; set by the engine
 }
@@ -40,7 +40,7 @@ type Stats struct {
 type Effects interface {
 	// Append adds one command that ran in a database. args are borrowed.
 	Append(db int, args ...[]byte)
-	// AppendControl adds a command that concerns no data: replicas get it, the log does not.
+	// AppendControl adds a command that concerns no data: replicas get it, the AOF does not.
 	AppendControl(db int, args ...[]byte)
 }
 
@@ -67,7 +67,7 @@ type Ctx struct {
 	// World lets work that goes on off the loop look at the data again.
 	World World
 	Bus   *pubsub.Bus
-	// Users are the users of the server. Rights describes requests for their rules.
+	// Users are the users of the server. Permissions describes requests for their rules.
 	Users       *acl.Users
 	Permissions Permissions
 	// Tracking holds the clients that cache keys; Actor is what it knows about this goroutine.
@@ -88,7 +88,7 @@ type Ctx struct {
 	OnEvent func(class uint32, event string, key []byte, db int)
 	// EventFields are the fields that the event under way is about; nil unless NotifyMask has one of NotifySubkeys.
 	EventFields []string
-	// Feed takes effects; nil while neither a log nor a replica needs them.
+	// Feed takes effects; nil while neither an AOF nor a replica needs them.
 	Feed Effects
 
 	// Dirty counts changes of the data for rdb_changes_since_last_save. A request that has changed
@@ -215,7 +215,7 @@ func (c *Ctx) EffectIn(db *keyspace.DB, args ...[]byte) {
 	}
 }
 
-// Relay feeds the request to replicas, but not to the log: it concerns no data.
+// Relay feeds the request to replicas, but not to the AOF: it concerns no data.
 func (c *Ctx) Relay() {
 	if c.Feed != nil {
 		c.words = append(c.words[:0], c.Args...)
@@ -347,7 +347,7 @@ func (c *Ctx) FindIn(db *keyspace.DB, k keyspace.Key) keyspace.Entry {
 	return e
 }
 
-// mayExpire reports whether this session may decide that a key has expired. A log or a master says
+// mayExpire reports whether this session may decide that a key has expired. An AOF or a master says
 // itself when a key is gone: until then its commands mean the key, which was alive when they were
 // written. The same holds for the source of an import.
 func (c *Ctx) mayExpire() bool { return c.Sess.Flags&Internal == 0 && !c.imports() }
@@ -363,13 +363,13 @@ func (c *Ctx) KeysNow() int64 {
 }
 
 // DeletesAtOnce reports whether an expiry time that a command sets has passed, so that the key or field is to be deleted
-// instead. A log, a master or the source of an import deletes it with a command of its own: until then it stays, since a later
+// instead. An AOF, a master or the source of an import deletes it with a command of its own: until then it stays, since a later
 // command may take the TTL away again.
 func (c *Ctx) DeletesAtOnce(expiry int64) bool {
 	return expiry <= c.Now && c.Sess.Flags&Internal == 0 && !c.ImportMode
 }
 
-// Expire removes a key that is past its due time. While writes are paused, or while a long command
+// Expire removes a key that is past its expiry time. While writes are paused, or while a long command
 // reads the key, the key stays in the database, and clients see it as absent.
 func (c *Ctx) Expire(db *keyspace.DB, k keyspace.Key, e keyspace.Entry) {
 	kept := c.Kept(k)
@@ -391,7 +391,7 @@ func (c *Ctx) Expire(db *keyspace.DB, k keyspace.Key, e keyspace.Entry) {
 }
 
 // Kept reports whether an expired key counts as absent but is not removed yet: CLIENT PAUSE is in
-// force, or another long command reads the key. A script writes to a pinned key only if it runs alone and the key is lent
+// force, or another long command reads the key. A script writes to a pinned key only if it runs exclusively and the key is lent
 // (keyspace.Loan). Then the key must go, or there would be two of its name.
 func (c *Ctx) Kept(k keyspace.Key) bool {
 	return c.KeepExpired && c.Spec.Flags&Write == 0 || c.KS.Pins.Has(k) && !c.ownPins() && !c.writesInScript()
@@ -402,7 +402,7 @@ func (c *Ctx) writesInScript() bool {
 	return c.Spec != nil && c.Spec.Flags&Write != 0 && c.Sess != nil && c.Sess.Flags&InScript != 0
 }
 
-// Evict removes a key to make room. lazy tells that the removal is fed as UNLINK, else as DEL.
+// Evict removes a key to free memory. lazy tells that the removal is fed as UNLINK, else as DEL.
 func (c *Ctx) Evict(db *keyspace.DB, k keyspace.Key, e keyspace.Entry, lazy bool) {
 	if c.Feed != nil {
 		c.feedRemoval(db, k, lazy)

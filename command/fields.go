@@ -14,8 +14,8 @@ const expiredFieldsMax = 64
 
 var hdelName = []byte("HDEL")
 
-// FieldsNow returns the time for views of hashes: fields that were due before it count as absent.
-// It is 0 for a log or a master, which say themselves which fields are gone.
+// FieldsNow returns the time for views of hashes: fields that expired before it count as absent.
+// It is 0 for an AOF or a master, which say themselves which fields are gone.
 func (c *Ctx) FieldsNow() int64 {
 	if !c.mayExpire() {
 		return 0
@@ -64,8 +64,8 @@ func FeedGone(c *Ctx, k keyspace.Key, e keyspace.Entry, field []byte) {
 	}
 }
 
-// ExpireFields removes up to limit expired fields from the hash of a key whose field ticket has
-// fired, and schedules the next ticket. A stream forgets requests of its producers instead; each
+// ExpireFields removes up to limit expired fields from the hash of a key whose field timer has
+// fired, and schedules the next timer. A stream forgets requests of its producers instead; each
 // server does so by itself, and nothing is fed.
 func (c *Ctx) ExpireFields(db *keyspace.DB, k keyspace.Key, e keyspace.Entry, limit int) {
 	if e.Type() == object.Stream {

@@ -109,7 +109,7 @@ type ClusterHost interface {
 	// need. Anywhere.
 	Read(fn func(m *cluster.Machine, nowMs int64, s cluster.ServerView))
 	// Change calls fn, which may change the machine, and returns the error of fn. Without one the caller
-	// calls Settle in a Task, or SettleSoon. alone says that no other command runs: then commands use the
+	// calls Settle in a Task, or SettleSoon. exclusive says that no other command runs: then commands use the
 	// new state at once. Handlers only.
 	Change(fn func(m *cluster.Machine) error, exclusive bool) error
 	// Settle returns when commands use the present state, and nodes.conf has it. In a Task.
@@ -267,20 +267,20 @@ type SaveHost interface {
 	Reload(save, flush, merge bool) error
 	// SkipChecksums says whether checksums of files and payloads are ignored. Anywhere.
 	SkipChecksums(on bool)
-	// RewriteAOF begins to rewrite the append-only log. If later is true, or if something is in the
+	// RewriteAOF begins to rewrite the AOF. If later is true, or if something is in the
 	// way, the rewrite is put off. It returns the reply. In a Task only; with later set, anywhere.
 	RewriteAOF(later bool) (reply string)
-	// LoadAOF replaces all data by those of the append-only log, and reports whether
+	// LoadAOF replaces all data by those of the AOF, and reports whether
 	// that worked. In a Task only.
 	LoadAOF() bool
-	// SlowAOF makes the log wait for microseconds before each write. Anywhere.
+	// SlowAOF makes the AOF wait for microseconds before each write. Anywhere.
 	SlowAOF(us int64)
 }
 
 // ReportHost is the part of Host about what has happened.
 type ReportHost interface {
 	// Info returns the text of INFO, with the sections for which want returns true. In a Task only,
-	// which may be a brief one (Spec.BriefTask). alone tells that the Task is a script's, and that no
+	// which may be a brief one (Spec.BriefTask). exclusive tells that the Task is a script's, and that no
 	// other command runs. If a script of another client runs for long, refusal is the error for the
 	// client.
 	Info(want InfoFilter, exclusive bool) (text, refusal string)
@@ -332,7 +332,7 @@ type ReplicationHost interface {
 	ReplicaAck(s *Session, offset, synced int64)
 	// ReplicaIsMember notes which ID a replica has in the group of min-sync-replicas. By the handler of the session.
 	ReplicaIsMember(s *Session, member string)
-	// BackupAck notes the age of a continuous backup's newest recovery point (-1 if it has none), and whether the next one is overdue.
+	// BackupAck notes the age of a continuous backup's newest recovery point (-1 if it has none), and whether the next one is late.
 	BackupAck(s *Session, ageMs int64, late bool)
 	// ExpectBackup makes the server miss a continuous backup, as if one had followed it.
 	ExpectBackup()
@@ -351,7 +351,7 @@ type ReplicationHost interface {
 	Role() Role
 	// IsReplica reports whether the server is a replica. Anywhere.
 	IsReplica() bool
-	// ChangeReplID gives the history of the data a new replication ID. Anywhere.
+	// ChangeReplID gives the data a new replication ID. Anywhere.
 	ChangeReplID()
 	// AOFEnabled reports whether effects go to an append only file. Anywhere.
 	AOFEnabled() bool
@@ -372,9 +372,10 @@ type GroupHost interface {
 	LacksReplicas() bool
 	// Have notes that a member has the stream of an epoch up to an offset, or with offset -1 that it is still executing. Anywhere.
 	Have(member []byte, epoch uint64, offset int64)
-	// IsCommitted reports whether a history is safe up to an offset, or becomes so soon, and else whether a slow command is the cause. In a Task only.
+	// IsCommitted reports whether the stream of a replication ID is committed up to an offset, or becomes so soon,
+	// and else whether a slow command is the cause. In a Task only.
 	IsCommitted(replID string, offset int64) (committed, busy bool)
-	// AwaitShown reports whether, within min-sync-timeout, all changes so far are safe and this server is known to be the master.
+	// AwaitShown reports whether, within min-sync-timeout, all changes so far are committed and this server is known to be the master.
 	// Then what a command has read may leave the server. Not on an event loop.
 	AwaitShown() bool
 	// Exchange answers the request of a member that has connected from a host, or returns an error reply. In a Task only.
@@ -390,7 +391,7 @@ type GroupHost interface {
 // InGroup reports whether the server has min-sync-replicas. Anywhere.
 func (h *Host) InGroup() bool { return h != nil && h.Group != nil && h.Group.On() }
 
-// ErrWaitAOFDisabled is the error of WAITAOF that is to wait for the log while the log is off.
+// ErrWaitAOFDisabled is the error of WAITAOF that is to wait for the AOF while the AOF is off.
 const ErrWaitAOFDisabled = "-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."
 
 // AckWait holds the acknowledgements that a WAIT or WAITAOF waits for.
@@ -411,7 +412,7 @@ func (a *AckWait) Reply(w *resp.Writer, local, replicas int64) {
 
 // StreamRequest holds the arguments of SYNC or PSYNC.
 type StreamRequest struct {
-	ID       string // replication ID of the client's history
+	ID       string // replication ID of the client's data
 	Offset   int64  // next byte of the stream that the client wants
 	Failover bool   // the client asks this server to become the master
 	Old      bool   // the command was SYNC
@@ -449,7 +450,7 @@ type ReplicaRole struct {
 // only its name.
 type InfoFilter func(section string, byDefault, named bool) bool
 
-// Memory are figures of the memory of the process, in bytes.
+// Memory are statistics of the memory of the process, in bytes.
 type Memory struct {
 	Used        int64 // used_memory
 	Peak        int64 // largest value of Used so far
@@ -461,7 +462,7 @@ type Memory struct {
 	Allocated   int64 // live blocks
 	Active      int64 // pages that live blocks lie in
 	Resident    int64 // Active, and free pages not yet returned to the system
-	AOFBuffer   int64 // bytes of the append-only log that wait for the disk
+	AOFBuffer   int64 // bytes of the AOF that wait for the disk
 	Process     int64 // resident size of the process, 0 where it is not known
 }
 

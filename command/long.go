@@ -36,7 +36,7 @@ const (
 	// LongSteps is the number of elements from which on a command leaves its loop: some hundred
 	// microseconds of work. Tests set another number in Ctx.LongFrom.
 	LongSteps = 4096
-	// stepsPerCheck is the number of steps between two looks at the clock.
+	// stepsPerCheck is the number of steps between two checks of the clock.
 	stepsPerCheck = 64
 	// bytesPerStep is the number of bytes that are copied in one step.
 	bytesPerStep = 4 << 10
@@ -74,7 +74,7 @@ func (c *Ctx) OffLoop(yield func() bool, yieldToWalks func(rec mem.Handle), call
 const Waits = math.MaxInt
 
 // CallRemote calls fn, which may wait for other machines, and touches no data. The command holds no
-// lock meanwhile. Only commands that run alone, such as FLUSHALL, may change its keys: unchanged is false if one has. A
+// lock meanwhile. Only commands that run exclusively, such as FLUSHALL, may change its keys: unchanged is false if one has. A
 // command of a transaction cannot leave its loop: there others wait until fn returns.
 func (c *Ctx) CallRemote(fn func()) (unchanged bool) {
 	if c.long.callRemote == nil {

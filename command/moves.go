@@ -50,7 +50,7 @@ type MoveHost interface {
 	Message(s *Session, m slotmove.Message) Task
 }
 
-// SlotsMarker is the name of the command that tells a log and replicas which slots are hidden.
+// SlotsMarker is the name of the command that tells an AOF and replicas which slots are hidden.
 const SlotsMarker = "KVORUM.SLOTS"
 
 // Import is what a session may do by which another node brings keys of slots. Anywhere, unless a method says

@@ -132,7 +132,7 @@ func (p *Payloads) SavedLength(e keyspace.Entry) int {
 }
 
 // Build makes the record of key k from a payload whose frame was checked. The record is in
-// the key's arena, but in no table. expiry tells that it will get a due time.
+// the key's arena, but in no table. expiry tells that it will get an expiry time.
 func (p *Payloads) Build(k keyspace.Key, payload []byte, access uint32, expiry bool) (mem.Handle, error) {
 	c := p.c
 	p.builder.Limits = c.Packing.Load()

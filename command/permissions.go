@@ -109,7 +109,7 @@ func (s *Spec) usesSelectedDB() bool {
 	return s.DBArgs == nil && s.AllCategories()&(CatKeyspace|CatRead|CatWrite) != 0
 }
 
-// accessOf returns the rights that a command needs for a key.
+// accessOf returns the permissions that a command needs for a key.
 func accessOf(flags KeyFlags) (access acl.Access) {
 	if flags&Access != 0 {
 		access |= acl.Read

@@ -116,7 +116,7 @@ type Session struct {
 	Name        string
 	LibName     string
 	LibVer      string
-	User        *acl.User // user whose rights the client has; nil for sessions of the server itself
+	User        *acl.User // user whose permissions the client has; nil for sessions of the server itself
 	LastCmd     *Spec
 	counted     *acl.User // user among whose sessions SetUser has counted this one; may be nil
 	Created     int64     // Unix ms
@@ -175,7 +175,7 @@ type ReplicaInfo struct {
 	Port       int    // port that it listens on, 0 if it did not say
 	IP         string // address where it can be reached, "" if it did not say
 	EOF        bool   // the replica can take a snapshot of unknown size
-	PSYNC2     bool   // the replica can follow a history whose replication ID changes
+	PSYNC2     bool   // the replica can follow a stream whose replication ID changes
 	Kvorum     bool   // the replica is kvorum
 	Ungrouped  bool   // the replica says that it belongs to no min-sync-replicas group; earlier releases do not
 	Observer   bool   // the follower counts for nothing, as a backup process
@@ -195,7 +195,7 @@ type ReplicaInfo struct {
 func (r *ReplicaInfo) KeepsMoves() bool { return r.Valkey >= 8 }
 
 // Peer returns the replica's software as far as the handshake tells it: Redis and Valkey 7 do not name themselves. Tools name a version
-// of Valkey, too, for the sake of Valkey masters, but they are observers or do not follow the history after the file.
+// of Valkey, too, for the sake of Valkey masters, but they are observers or do not follow the stream after the file.
 func (r *ReplicaInfo) Peer() capability.Peer {
 	switch {
 	case r.Kvorum:
@@ -296,7 +296,7 @@ func (s *Session) Bytes() (n int) {
 	return n
 }
 
-// Replays reports whether the session's commands were accepted before, as those of a log or a master were. Those of a slot migration
+// Replays reports whether the session's commands were accepted before, as those of an AOF or a master were. Those of a slot migration
 // are new to this node.
 func (s *Session) Replays() bool { return s.Flags&Internal != 0 && s.Import == nil }
 

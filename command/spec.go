@@ -134,7 +134,7 @@ type Mode uint8
 const (
 	LocksKeys   Mode = iota // the engine locks the shards of the row's keys (none if it names none)
 	LocksItself             // the handler locks shards one at a time through the keyspace
-	Exclusive               // the handler runs alone, behind the gate
+	Exclusive               // the handler runs exclusively, behind the gate
 	Transaction             // EXEC: the engine runs the queued commands
 	FindsKeys               // as LocksKeys, and the handler asks for keys that it finds in the data: Ctx.Need
 )
@@ -250,7 +250,7 @@ type Spec struct {
 	PrefetchArg     int        // argument of the next request whose element is fetched early; 0: none
 	MayBlock        bool       // the command may wait for keys; NewTable sets MayBlock for rows with the flag Blocking
 	WaitsGone       bool       // a request that waits for keys also ends when one of them is deleted
-	FromServers     bool       // only a master's stream and a log may have it: for clients the command does not exist
+	FromServers     bool       // only a master's stream and an AOF may have it: for clients the command does not exist
 	Channels        ChannelUse // channels that the command publishes or subscribes to
 	InScripts       bool       // scripts may call it, as in newer servers, although COMMAND INFO reports the NoScript of Redis 7.2
 	// LoadingSince8 tells that Redis 7.2 lacks the row's flag Loading. COMMAND INFO omits it, and the command gets

@@ -36,7 +36,7 @@ func (c *Ctx) Free(rec mem.Handle) {
 	}
 }
 
-// draftFreeBudget is the buckets or nodes that FreeDraft frees between two looks at the clock.
+// draftFreeBudget is the buckets or nodes that FreeDraft frees between two checks of the clock.
 const draftFreeBudget = 32
 
 // FreeDraft frees a temporary value that the command has made for itself. Others may run meanwhile, as in Step, so the command must not

@@ -153,7 +153,7 @@ func (t *Table) Find(args [][]byte) *Spec {
 	return s
 }
 
-// FromServers returns the row of a request that only a master's stream or a log may have,
+// FromServers returns the row of a request that only a master's stream or an AOF may have,
 // its subcommand's if it has one; nil when there is none.
 func (t *Table) FromServers(args [][]byte) *Spec {
 	for _, s := range t.servers {

@@ -29,7 +29,7 @@ type working struct {
 }
 
 // ExpectMemory declares that the command may take so many bytes of working memory in all, drafts included. If it leaves the loop
-// afterwards, it waits until the bound has room for them.
+// afterwards, it waits until the bound has capacity for them.
 func (c *Ctx) ExpectMemory(bytes int) {
 	if w := &c.working; bytes >= w.need+workingMin {
 		c.World.AddWorkingMemory(bytes-w.need, 0)

@@ -15,15 +15,15 @@ import (
 	"kvorum/script"
 )
 
-// Scripts that run for long. A script runs alone, so all others wait for its end. When it has run for
+// Scripts that run for long. A script runs exclusively, so all others wait for its end. When it has run for
 // busy-reply-threshold it begins to rest between slices of sliceOfScriptNs. While it rests the gate is
 // ajar: event loops serve their clients, who get BUSY for nearly every command, and everybody else
 // waits on. No data change meanwhile: nothing expires, is evicted or copied for a snapshot.
 //
 // The loop of the script's own client goes on, too, as its requests are executed by a coroutine:
 //
-//	Serve ─► apart.run ─► coroutine: Worker.run ─► EVAL ─► script ─► Pause ─► rest
-//	Serve ◄──────────────── the session is Suspended ◄──────────────────────── yield
+//	Serve ─► scriptCoroutine.run ─► coroutine: Worker.run ─► EVAL ─► script ─► Pause ─► rest
+//	Serve ◄──────────────── the session is Suspended ◄────────────────────────────────── yield
 //	Resume ─► coroutine: the script goes on ─► rest, or the end: Resume returns the reply
 //
 // Until then the worker belongs to the coroutine, and another one stands in for it.

@@ -11,7 +11,7 @@ import (
 //
 //	lockKeys or lockAll ─► call, once for each command ─► settle ─► unlockKeys or unlockAll ─► account
 //
-// A request on a loop, a request of a master's stream and one of a log go this way in runLocked
+// A request on a loop, a request of a master's stream and one of an AOF go this way in runLocked
 // or runExclusively, a transaction in transaction.run, with one call for each queued command. A client
 // that waited (serveOne) is served under the locks of another command, which settles for both.
 // A long command (offLoop.run) takes its locks slice by slice. For these two the session's loop

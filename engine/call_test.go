@@ -16,7 +16,7 @@ import (
 
 // What could break: one of the ways to a handler leaves out a step that the others take.
 
-// A command that leaves its loop feeds its effects as one unit, as it does on its loop: a log
+// A command that leaves its loop feeds its effects as one unit, as it does on its loop: an AOF
 // that ends amid them must not have half of the command.
 func TestLongCommandFeedsOneUnit(t *testing.T) {
 	for _, line := range []string{"SPOP set 2500"} {

@@ -198,7 +198,7 @@ func TestValuesAreCompressedBeforeKeysAreEvicted(t *testing.T) {
 		c := newSqueezed(t)
 		c.set(func(l *upkeep.Limit) { l.Max, l.Policy = limit, policy })
 		c.store(0, fit)
-		for range 4 { // often enough to be expanded, if there were room
+		for range 4 { // often enough to be expanded, if there were headroom
 			c.read(0, fit)
 		}
 		c.passes(1)

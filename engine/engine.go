@@ -137,7 +137,7 @@ type Engine struct {
 	Bus   pubsub.Bus
 	// Scripts are the compiled scripts of clients.
 	Scripts script.Cache
-	// Functions are the compiled libraries of functions. Only who runs alone may use them.
+	// Functions are the compiled libraries of functions. Only an exclusive caller may use them.
 	Functions *script.Functions
 	Users     *acl.Users
 	// Tracking is the clients that cache.

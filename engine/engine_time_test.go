@@ -9,7 +9,7 @@ import (
 	"kvorum/base/clock"
 )
 
-// A due time of exactly ten seconds from now, by the client's clock, must never
+// An expiry time of exactly ten seconds from now, by the client's clock, must never
 // leave more than ten seconds to live: the server's time may not lag behind.
 func TestTimeDoesNotLagBehindTheClients(t *testing.T) {
 	e := newEngine(t, clock.New())

@@ -454,7 +454,7 @@ func TestEvictionIsTold(t *testing.T) {
 	}
 }
 
-// Keys that are due go first, as expired ones.
+// Keys that have expired go first, and count as expired.
 func TestEvictionRemovesExpiredKeys(t *testing.T) {
 	c := newCache(t)
 	c.fillAged(upkeep.AllKeysLRU, "k", 500, "")
@@ -503,7 +503,7 @@ func TestEvictionByManyWorkers(t *testing.T) {
 	}
 }
 
-// On a replica that evicts, nothing expires: what is due goes like any other key, by
+// On a replica that evicts, nothing expires: a key past its expiry time goes like any other key, by
 // the hand of a worker, too, that has executed nothing yet.
 func TestEvictionOnAReplica(t *testing.T) {
 	c := newCache(t)

@@ -26,7 +26,7 @@ func (e *effects) Append(_ int, args ...[]byte) {
 // AppendControl implements command.Effects.
 func (e *effects) AppendControl(db int, args ...[]byte) { e.Append(db, args...) }
 
-// A key that is due stays while a long command reads it, and counts as gone for others.
+// A key that has expired stays while a long command reads it, and counts as gone for others.
 // Whoever carries out what a command made of that must not see it either, so SORT feeds its result.
 func TestExpiredKeyThatStaysIsGoneInTheStream(t *testing.T) {
 	table, err := command.NewTable(all.Families()...)
@@ -71,7 +71,7 @@ func TestExpiredKeyThatStaysIsGoneInTheStream(t *testing.T) {
 	}
 }
 
-// A master, or a log, restores a key that is due by the time that it is restored here: it is
+// A master, or an AOF, restores a key that has expired by the time that it is restored here: it is
 // there until they say that it is gone, as what they say next may need it.
 func TestAnExpiredKeyIsRestoredForTheMaster(t *testing.T) {
 	hand := clock.NewManual(1_000_000)

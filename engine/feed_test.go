@@ -144,8 +144,8 @@ func TestEffectsOfSelfLockersStandAlone(t *testing.T) {
 	}
 }
 
-// TestMasterStreamHasNoOwnEffects: a replica with a log records what its clients change as own
-// changes. What the master's stream changes reaches the log as the stream itself, and would be
+// TestMasterStreamHasNoOwnEffects: a replica with an AOF records what its clients change as own
+// changes. What the master's stream changes reaches the AOF as the stream itself, and would be
 // there twice if it were an own change too, for instance behind a command that makes the worker
 // look at settings and memory again.
 func TestMasterStreamHasNoOwnEffects(t *testing.T) {

@@ -64,7 +64,7 @@ func TestHeartbeatsDoNotEndTheRestOfALoop(t *testing.T) {
 	}
 }
 
-// The loops of a replica rest although keys are due that only the master may delete. They go on as soon as the master's
+// The loops of a replica rest although keys have expired that only the master may delete. They go on as soon as the master's
 // stream brings changes, and when the replica becomes a master.
 func TestLoopsOfAReplicaRest(t *testing.T) {
 	l := newIdleLoop(t)

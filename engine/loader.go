@@ -2,7 +2,7 @@ package engine
 
 import "kvorum/command"
 
-// NewLoader returns a worker that executes the commands of a log. Memory limits do not
+// NewLoader returns a worker that executes the commands of an AOF. Memory limits do not
 // count, and what it does is in no statistics: it has happened before. behind: it works while the world stands still; it is made before, used by the
 // function that Exclusive runs, or by goroutines that this waits for, and closed
 // afterwards. Several may work at once as long as commands that are Exclusive, or that
@@ -16,7 +16,7 @@ func (e *Engine) NewLoader(behind bool) *Worker {
 }
 
 // NewInternal returns a session of no client, for a loader: what it executes has been
-// executed before, when keys that are due now were alive, and never waits.
+// executed before, when keys that have expired by now were alive, and never waits.
 func (e *Engine) NewInternal() *command.Session {
 	s := e.NewSession(nil)
 	s.User = nil

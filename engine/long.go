@@ -27,7 +27,7 @@ import (
 //
 // Other commands on the keys read them meanwhile. One that writes to them gets a
 // PinWait: its session is postponed, as by CLIENT PAUSE, and served again when the keys
-// are free. FLUSHALL and whatever else runs alone waits for all long commands, except for those that
+// are free. FLUSHALL and whatever else runs exclusively waits for all long commands, except for those that
 // wait for another server, and new ones wait for it.
 //
 // A command that only waits for a connection of its event loop (command.Near) stays on the loop: the connection

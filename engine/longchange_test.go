@@ -17,7 +17,7 @@ import (
 )
 
 // What could break: a command that changes a large value in slices shows a half of that to
-// others, forgets what has come between its slices, or tells replicas, logs and
+// others, forgets what has come between its slices, or tells replicas, AOFs and
 // subscribers something else than it would in one piece.
 
 // diary is what a command has told.

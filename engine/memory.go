@@ -10,10 +10,10 @@ import "kvorum/command"
 // COMPAT: eviction-backpressure: Redis accepts writes however far eviction is behind.
 
 // lacksMemory has keys evicted for a request. If memory is still short, it refuses or postpones the request, and reports that it
-// did. Scripts find room before they take locks, too: nothing is evicted while they run.
+// did. Scripts find headroom before they take locks, too: nothing is evicted while they run.
 func (w *Worker) lacksMemory(s *command.Session, spec *command.Spec, flags command.Flags, args [][]byte) bool {
 	if s.Flags&command.Internal != 0 && flags&command.Write != 0 || flags&command.Loads != 0 {
-		w.maintainer.MakeFit(args) // a log, a master, a migration or an import, also without maxmemory
+		w.maintainer.MakeFit(args) // an AOF, a master, a migration or an import, also without maxmemory
 	}
 	if !w.maintainer.Limited() {
 		return false

@@ -106,7 +106,7 @@ func TestLoweredLimitStopsNoWriterAndIsReached(t *testing.T) {
 	}
 }
 
-// The keys with a TTL are found by their tickets here. Those of keys that have lost their TTL must not count.
+// The keys with a TTL are found by their timers here. Those of keys that have lost their TTL must not count.
 func TestEvictionAmongPermanentKeys(t *testing.T) {
 	const permanent, cached = 1500, 60
 	for _, ks := range []*keyspace.Keyspace{keyspace.New(1), keyspace.NewBySlot(1)} {

@@ -39,7 +39,7 @@ func (e *Engine) SetRole(r Role) {
 				e.ResetBaseline() // the master's stream has not waited for eviction
 			}
 			if old&roles != bits {
-				e.wakeLoops() // a new master deletes what is due, and may have to evict keys
+				e.wakeLoops() // a new master deletes what has expired, and may have to evict keys
 			}
 			return
 		}
@@ -47,7 +47,7 @@ func (e *Engine) SetRole(r Role) {
 }
 
 // feeds reports whether commands feed their effects. A replica's stream is its master's,
-// whatever its clients do: what they change goes to its log only, if there is one.
+// whatever its clients do: what they change goes to its AOF only, if there is one.
 func (e *Engine) feeds() bool {
 	return e.Feed.Enabled() && (e.unusual.Load()&replica == 0 || e.Feed.Diverts())
 }
@@ -88,7 +88,7 @@ type masterStream struct {
 	heldRaw []byte // bytes of a transaction that has begun and not ended yet
 	outcome requestOutcome
 
-	// The running request, or one in the running transaction, is a script. The log of this server gets
+	// The running request, or one in the running transaction, is a script. The AOF of this server gets
 	// what the script changes.
 	scripted bool
 	ended    bool // the running script was ended before it was done: EndScripts
@@ -201,7 +201,7 @@ func (ms *masterStream) missingDB(spec *command.Spec, args [][]byte) int64 {
 
 // beginScripted prepares the worker for a request that runs a script, alone or in a transaction. Masters
 // before Redis 7 may send a script in place of what it changes. This server's replicas get the script,
-// too, and its log gets the changes: the log needs no scripts then.
+// too, and its AOF gets the changes: the AOF needs no scripts then.
 func (ms *masterStream) beginScripted(s *command.Session, spec *command.Spec) {
 	ms.scripted = spec != nil && (spec.RunsScripts && s.Txn == nil || spec.Mode == command.Transaction && s.Txn != nil && s.Txn.Scripts)
 	if ms.scripted {
@@ -287,7 +287,7 @@ func (ms *masterStream) complete(s *command.Session, spec *command.Spec, args []
 
 // passOn adds the running request of a master's stream to this server's stream, unless that
 // is done or the request has failed. While what it has changed is locked, so that a change of a client to the same
-// keys comes behind it in the log, too.
+// keys comes behind it in the AOF, too.
 func (ms *masterStream) passOn(s *command.Session, args [][]byte) {
 	raw, feed := ms.takeRaw(), ms.e.Feed
 	switch {
@@ -295,14 +295,14 @@ func (ms *masterStream) passOn(s *command.Session, args [][]byte) {
 	case ms.ended:
 		ms.heldRaw = ms.heldRaw[:0]
 	case ms.requestFailed(ms.w.out.B, false):
-		if ms.outcome.failed.Partial && !ms.scripted { // the log has the effects of a script already
+		if ms.outcome.failed.Partial && !ms.scripted { // the AOF has the effects of a script already
 			feed.AppendOwn(append(ms.heldRaw, raw...), s.DB.Index())
 		}
 		ms.heldRaw = ms.heldRaw[:0]
 	case s.Txn != nil:
 		ms.heldRaw = append(ms.heldRaw, raw...)
 	case ms.outcome.spec == nil && ms.e.Table.FromServers(args) == nil:
-		feed.AppendControl(raw) // for replicas only: a log with an unknown command does not load
+		feed.AppendControl(raw) // for replicas only: an AOF with an unknown command does not load
 	case ms.scripted:
 		feed.AppendWithoutAOF(append(ms.heldRaw, raw...), s.DB.Index())
 		ms.heldRaw = ms.heldRaw[:0]
@@ -338,14 +338,14 @@ func (ms *masterStream) finishTask(s *command.Session) {
 	ms.w.out.B = append(ms.w.out.B[:0], pieces[0]...)
 	ms.w.begin()
 	if isError(ms.w.out.B) && len(ms.outcome.errors) == 0 {
-		// The Task has failed after its request went into the stream. An offset includes the request, so no history may.
+		// The Task has failed after its request went into the stream. An offset includes the request, so no replication ID may.
 		ms.outcome.checked = false
 		ms.requestFailed(ms.w.out.B, ms.raw == nil)
 	}
 }
 
 // blanks returns the size of the empty lines before a request, by which a master shows
-// that it is there: they count, but a log must not have them.
+// that it is there: they count, but an AOF must not have them.
 func blanks(raw []byte) (n int) {
 	for n < len(raw) && (raw[n] == '\r' || raw[n] == '\n') {
 		n++

@@ -28,7 +28,7 @@ func (e *Engine) SetView(v *cluster.View) {
 	}
 }
 
-// SetViewExclusive is SetView for a caller that is alone.
+// SetViewExclusive is SetView for an exclusive caller.
 func (e *Engine) SetViewExclusive(v *cluster.View) {
 	if old := e.view.Load(); old == nil || isNewer(v, old) {
 		e.view.Store(v)
@@ -119,7 +119,7 @@ func (r *routing) present() *cluster.View {
 }
 
 // disown ends the connection of a client whose requests have changed data after another node may have taken the slots over:
-// the process has stood still since it judged the requests. The client must not believe the replies. In a batch.
+// the process has stood still since it checked the requests. The client must not believe the replies. In a batch.
 func (r *routing) disown(s *command.Session) {
 	if !r.leased(r.e.view.Load()) {
 		r.e.disown(s)

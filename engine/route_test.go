@@ -230,7 +230,7 @@ func TestClaimedSlotThatStillMoves(t *testing.T) {
 	}
 }
 
-// A request that has to be alone waits until other commands have ended. If its slot goes to another node meanwhile,
+// A request that has to run exclusively waits until other commands have ended. If its slot goes to another node meanwhile,
 // the request goes there, too.
 func TestSlotThatIsLostWhileARequestWaitsForTheGate(t *testing.T) {
 	const write = "redis.call('SET', '{c}' .. '1', 'new')"

@@ -12,7 +12,7 @@ import (
 	"kvorum/script"
 )
 
-// Scripts. EVAL is a command that runs alone, like FLUSHALL: its handler calls scripting.run, and the
+// Scripts. EVAL is a command that runs exclusively, like FLUSHALL: its handler calls scripting.run, and the
 // commands of the script are calls under the same locks. What they change is one record of the feed.
 
 // Error replies to commands of scripts.
@@ -38,7 +38,7 @@ type scripting struct {
 	busyThreshold int64 // ticks that a script may run before clients get BUSY
 	keys          []keyspace.Key
 	reply         resp.Writer    // reply of the script; its buffer is kept
-	ended         bool           // a script has ended, and judge has not been asked yet
+	ended         bool           // a script has ended, and hasFailed has not been asked yet
 	outcome       script.Outcome // what the last script ended with
 }
 

@@ -13,20 +13,20 @@ import (
 
 // Scripts that keep to their keys. The text of most scripts shows that they touch nothing but their
 // declared keys: redis.call("get", KEYS[1]). Such a script runs under the locks of these keys, like any
-// command, so that scripts with other keys run at the same time. All others run alone, because a
+// command, so that scripts with other keys run at the same time. All others run exclusively, because a
 // script cannot be undone when it turns out to need another key.
 //
 // The text only decides how a script begins. Whether it keeps to its keys is checked at each command, by
-// the locks that the script has (hasLocksFor). A script that turns out to need another key begins again, alone, if
+// the locks that the script has (hasLocksFor). A script that turns out to need another key begins again, exclusively, if
 // it has called no command yet and written nothing to the log: what others have seen must not happen twice. Else it
 // takes the missing lock, but waits for this no longer than lockTimeoutNs: whoever has the lock may wait for one of
 // the script's own.
 //
-// A script runs alone, too, if its text does not show that it ends soon (lua.Uses.Long). While it has locks,
+// A script runs exclusively, too, if its text does not show that it ends soon (lua.Uses.Long). While it has locks,
 // event loops may wait for them, and then nobody tells their clients that the server is busy. For the same
-// reason a script that has run for confinedNs begins again, alone, if it has not acted yet.
+// reason a script that has run for confinedNs begins again, exclusively, if it has not acted yet.
 
-// restart says whether the running script can, or has to, begin again, alone.
+// restart says whether the running script can, or has to, begin again, exclusively.
 type restart struct {
 	script   *script.Script // the running script; that of the last one while a function runs
 	possible bool           // the script can begin again as long as it has not acted: runConfined
@@ -81,7 +81,7 @@ func (ks *knownScripts) cached(spec *command.Spec, arg []byte) (*script.Script, 
 	if s := ks.e.Scripts.Again(ks.last, arg); s != nil {
 		return s, nil
 	}
-	// Old masters and logs send the text of a script once, and only its name from then on.
+	// Old masters and AOFs send the text of a script once, and only its name from then on.
 	s, err := ks.e.Scripts.Add(arg, ks.relays || ks.loads)
 	if err == nil {
 		ks.last = s
@@ -89,7 +89,7 @@ func (ks *knownScripts) cached(spec *command.Spec, arg []byte) (*script.Script, 
 	return s, err
 }
 
-// confinedNs is how long a script may hold the locks of its keys if it could as well run alone.
+// confinedNs is how long a script may hold the locks of its keys if it could as well run exclusively.
 const confinedNs = 10_000_000
 
 var errRunExclusively = errors.New("engine: the script has to run alone")
@@ -172,7 +172,7 @@ func (sc *scripting) runConfined(s *command.Session, spec *command.Spec, args []
 }
 
 // namesItsKeys reports whether all keys of a command are declared keys of the script that calls it. The
-// Task of INFO looks at all data, so that the script has to run alone.
+// Task of INFO looks at all data, so that the script has to run exclusively.
 func (e *Engine) namesItsKeys(use lua.CommandUse) bool {
 	spec := e.Table.Lookup([]byte(use.Name))
 	if spec == nil || len(spec.Subs) > 0 || spec.Mode != command.LocksKeys || spec.Flags&command.NoScript != 0 || spec.BriefTask {

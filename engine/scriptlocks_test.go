@@ -42,7 +42,7 @@ func TestConfinedScripts(t *testing.T) {
 }
 
 // A script that needs more than its keys, though its text does not show this, does all of its work. It begins
-// again if it has not called any command, and takes the missing locks if it has. The next time it runs alone.
+// again if it has not called any command, and takes the missing locks if it has. The next time it runs exclusively.
 func TestScriptNeedsMoreThanItsKeys(t *testing.T) {
 	for text, want := range map[string]string{
 		`return redis.call("append", "other", "x")`:                                       ":1\r\n",
@@ -88,7 +88,7 @@ func TestScriptDoesNotWaitForEverForALock(t *testing.T) {
 	}
 }
 
-// What a script does happens once, though a script that runs for long begins again, alone.
+// What a script does happens once, though a script that runs for long begins again, exclusively.
 func TestScriptActsOnce(t *testing.T) {
 	long := strings.Repeat("for i = 1, 9e4 do end ", 100)
 	const publish, get = `redis.call("publish", "news", "x") `, `return redis.call("get", KEYS[1])`

@@ -16,7 +16,7 @@ import (
 )
 
 // A script for which Go's heap grows too much ends with an error that it cannot catch, whether it runs
-// alone or under the locks of its keys.
+// exclusively or under the locks of its keys.
 func TestScriptsEndWhenTheyNeedTooMuchMemory(t *testing.T) {
 	table, err := command.NewTable(all.Families()...)
 	if err != nil {
@@ -82,7 +82,7 @@ func TestScriptsWriteWhileKeysAreEvicted(t *testing.T) {
 				t.Fatal(reply)
 			}
 			c.w.Hasten()
-			c.w.Tick(0) // finds room for the next scripts to begin with
+			c.w.Tick(0) // finds headroom for the next scripts to begin with
 		}
 		if used := c.UsedMemory(); used > limit+limit/10 {
 			t.Errorf("in a transaction %v: %d bytes are in use, the limit is %d", inExec, used, limit)

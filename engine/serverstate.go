@@ -74,7 +74,7 @@ func (e *Engine) Unpause() {
 func (e *Engine) Freeze() { e.unusual.Or(frozen) }
 
 // FreezeAsMaster adds to Freeze that commands which may write are postponed even while the server is a replica, or loads data.
-// A master is a replica for a while when it fetches the lost end of its log. Any goroutine may call FreezeAsMaster.
+// A master is a replica for a while when it fetches the lost end of its AOF. Any goroutine may call FreezeAsMaster.
 func (e *Engine) FreezeAsMaster() { e.unusual.Or(recovering) }
 
 // HoldReads adds to FreezeAsMaster that reads of data are postponed, too, or ends this. It reports whether postponed requests have to be

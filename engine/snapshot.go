@@ -21,7 +21,7 @@ const (
 	walkIdleNs = 1_000_000
 	// walkWaitNs is the pause when there is nothing to do for the moment.
 	walkWaitNs = 1_000_000
-	// walkStep is how many bytes a walk copies between looks at the clock.
+	// walkStep is how many bytes a walk copies between checks of the clock.
 	walkStep = 32 << 10
 )
 

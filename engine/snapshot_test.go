@@ -125,7 +125,7 @@ func content(b []byte) (name, value string) {
 	return name, fmt.Sprintf("%x %x %q", start, f[2], elements)
 }
 
-// timedContent is content for a table of fields with due times, which are told relative
+// timedContent is content for a table of fields with expiry times, which are told relative
 // to what stands in front.
 func timedContent(f []string) string {
 	base := int64(binary.LittleEndian.Uint64([]byte(f[2])))

@@ -17,7 +17,7 @@ type ticker struct {
 	quiet      bool   // slices are rare, until the next requests
 	noted      uint64 // requests at the last call of noteRequests
 
-	walks    bool   // a snapshot was under way at the last look
+	walks    bool   // a snapshot was under way at the last check
 	walkedNs int64  // when the last slice of a walk began; 0 between walks
 	served   uint64 // calls of Serve at the last walk
 	servedNs int64  // when served was seen to change
@@ -116,7 +116,7 @@ func (w *Worker) Tick(nowNs int64) (waitNs int64) {
 // work. Called by its goroutine.
 func (w *Worker) BackgroundNs() int64 { return w.e.clock.TicksToNs(int64(w.ticker.spentTicks)) }
 
-// maintainerHost is a worker as its keeper sees it: upkeep.Host.
+// maintainerHost is a worker as its maintainer sees it: upkeep.Host.
 type maintainerHost struct {
 	w    *Worker
 	sess command.Session // session of work that no client asked for

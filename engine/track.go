@@ -158,7 +158,7 @@ func (ct *cacheTracker) end() {
 	ct.locks.returnObservers()
 }
 
-// beginExclusive and endExclusive are begin and end for who is alone.
+// beginExclusive and endExclusive are begin and end for an exclusive command.
 func (ct *cacheTracker) beginExclusive(s *command.Session) {
 	ct.actor.Client = s.Track
 	ct.e.KS.LendObservers(&ct.observer)

@@ -13,7 +13,7 @@ import (
 
 // Transactions. EXEC takes the locks of all keys of all queued commands, and of
 // the watched ones, at once, and runs the commands one after the other; what they
-// changed is one record of the feed. If one of them has to be alone, all run behind
+// changed is one record of the feed. If one of them has to be exclusive, all run behind
 // the gate.
 
 // Error texts of transactions.
@@ -57,7 +57,7 @@ func (w *Worker) queue(s *command.Session, spec *command.Spec, flags command.Fla
 }
 
 const (
-	txnCheckEvery = 1 << 20  // bytes by which a transaction grows between two looks at the memory
+	txnCheckEvery = 1 << 20  // bytes by which a transaction grows between two checks of the memory
 	txnHeapFree   = 32 << 20 // size that the heap may always have: a full cache leaves it no room, and must serve usual transactions
 	// What a transaction needs besides its queue: for each argument an entry among the keys, and for each command the growth of the
 	// queue and a reply.
@@ -135,7 +135,7 @@ func (tx *transaction) exec(s *command.Session, spec *command.Spec, args [][]byt
 }
 
 // run runs a transaction under the locks of all keys that its commands name and that the
-// client watches, or alone if one of its commands has to be. It reports whether it did: not, when
+// client watches, or exclusively if one of its commands needs that. It reports whether it did: not, when
 // the transaction has to wait, or was refused.
 func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.Txn) bool {
 	exclusive := false
@@ -248,7 +248,7 @@ func (tx *transaction) runCommands(s *command.Session, txn *command.Txn) {
 	}
 	tx.w.time.goOn(readAt)
 	if tx.e.KS.Waits() {
-		tx.w.time.read() // clients served next must not see keys that came due during the transaction
+		tx.w.time.read() // clients served next must not see keys that expired during the transaction
 	}
 	s.Flags &^= command.InExec
 	tx.w.recorder.endUnit()
@@ -275,7 +275,7 @@ func (tx *transaction) runCommand(s *command.Session, q *command.Queued, keys []
 	if q.Spec.Flags&command.Admin != 0 {
 		tx.w.adoptNew() // CONFIG SET holds for the next command of the transaction
 		if s.User.Gone() {
-			s.User = tx.e.Users.Default() // a client that has deleted its own user has these rights until the transaction ends
+			s.User = tx.e.Users.Default() // a client that has deleted its own user has these permissions until the transaction ends
 		}
 	}
 	if s.Task != nil {

@@ -65,7 +65,7 @@ type Worker struct {
 	master      masterStream      // requests of a master
 	ticker      ticker            // times of background work
 	maintainer  upkeep.Maintainer // expiry, eviction, compaction
-	host        maintainerHost    // what keeper uses of the worker
+	host        maintainerHost    // what maintainer uses of the worker
 }
 
 // conditions are what all commands of a batch run under.
@@ -73,11 +73,11 @@ type conditions struct {
 	settings *Settings
 	unusual  uint32 // states that requests are checked for: paused, loading, monitored
 	relays   bool   // the commands are those of a master's stream, which is passed on as it is
-	loads    bool   // the commands are those of a log: memory limits do not count
+	loads    bool   // the commands are those of an AOF: memory limits do not count
 }
 
 // limits returns the limits of what a session may send. proto-max-bulk-len is for clients:
-// what a master or the log holds was taken under the settings of its time.
+// what a master or the AOF holds was taken under the settings of its time.
 func (c *conditions) limits(s *command.Session) resp.Limits {
 	l := c.settings.Limits
 	if s.Flags&command.Internal != 0 {

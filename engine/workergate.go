@@ -6,7 +6,7 @@ import "kvorum/engine/gate"
 type place struct {
 	gate   *gate.Gate
 	flag   *gate.Flag
-	behind bool // the caller of the worker has closed the gate, and the worker is alone behind it
+	behind bool // the caller of the worker has closed the gate, and the worker runs exclusively behind it
 }
 
 // newPlace returns a place for one more worker.

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrGone means that the stream at a cursor's offset is not in memory: older
-// than the window, beyond the end, or of another history (Reset). A replica
+// than the window, beyond the end, or of another replication ID (Reset). A replica
 // then needs a full synchronization.
 var ErrGone = errors.New("feed: offset is outside the window")
 

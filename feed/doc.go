@@ -47,7 +47,7 @@
 // # Replicas
 //
 // A replica's stream is its master's bytes (AppendRaw). What the replica changes by itself is kept
-// in a list of its own, for the replica's log only: see ownchanges.go. Invariants I1 and I2 hold for that
+// in a list of its own, for the replica's AOF only: see ownchanges.go. Invariants I1 and I2 hold for that
 // list, too.
 //
 // # Invariants

@@ -128,7 +128,7 @@ func (f *Feed) Cut() int64 {
 }
 
 // Reset empties the window and lets the stream go on at offset, as after taking over another
-// master's history. All cursors get ErrGone. Exclusive (gate).
+// master's stream. All cursors get ErrGone. Exclusive (gate).
 func (f *Feed) Reset(offset int64) {
 	f.Cut()
 	f.mu.Lock()
@@ -248,7 +248,7 @@ func (f *Feed) Merge() {
 func (f *Feed) Run(stop <-chan struct{}) {
 	for {
 		f.Merge()
-		// The flag first, then a last look: a flush that this look misses finds the flag set and
+		// The flag first, then a last check: a flush that this check misses finds the flag set and
 		// wakes the sequencer.
 		f.sleeping.Store(true)
 		if f.flushSkipped.Load() {

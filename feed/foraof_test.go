@@ -7,7 +7,7 @@ import (
 	"kvorum/resp"
 )
 
-// readAOF reads what a log gets: the stream without control commands, and each own change behind the
+// readAOF reads what an AOF gets: the stream without control commands, and each own change behind the
 // offset that it follows.
 func readAOF(t *testing.T, f *Feed, c *reader) []string {
 	t.Helper()
@@ -48,7 +48,7 @@ func readAOF(t *testing.T, f *Feed, c *reader) []string {
 	return out
 }
 
-// Effects for the log only, or for replicas only, reach nobody else, alone and in groups. What stands
+// Effects for the AOF only, or for replicas only, reach nobody else, alone and in groups. What stands
 // between MULTI and EXEC here does so there, and each reader has the right database selected.
 func TestEffectsForSomeReaders(t *testing.T) {
 	f := New(0, 1<<20)
@@ -88,7 +88,7 @@ func TestEffectsForSomeReaders(t *testing.T) {
 	}
 }
 
-// A reply waits for the log only if its command has an effect that the log needs.
+// A reply waits for the AOF only if its command has an effect that the AOF needs.
 func TestControlCommandsNeedNoAOF(t *testing.T) {
 	f := New(0, 1<<20)
 	f.Enable()
@@ -108,7 +108,7 @@ func TestControlCommandsNeedNoAOF(t *testing.T) {
 		before := r.LastForAOF()
 		c.run()
 		if got := r.LastForAOF(); got != before && got != r.Last() || (got != before) != c.inAOF {
-			t.Errorf("effect %d: the log needs %d, before %d", r.Last(), got, before)
+			t.Errorf("effect %d: the AOF needs %d, before %d", r.Last(), got, before)
 		}
 	}
 }

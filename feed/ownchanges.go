@@ -7,22 +7,22 @@ import (
 )
 
 // A replica's stream is its master's, byte for byte, so what the replica changes by itself (writes
-// of its clients, keys that they let expire, evicted keys) has no place there. Its own log must
+// of its clients, keys that they let expire, evicted keys) has no place there. Its own AOF must
 // have these changes all the same. While the feed diverts, effects of rings therefore go to a
 // separate list, each with the offset in the stream that it follows:
 //
 //	stream   SET a 1 | SET b 1 | SET a 3         offsets 0, 27, 54, 81
 //	own                SET a 2 at 54
-//	log      SET a 1 | SET b 1 | SET a 2 | SET a 3
+//	AOF      SET a 1 | SET b 1 | SET a 2 | SET a 3
 //
-// Whoever writes the log takes the list with TakeOwn. List and stream together are in the order in
+// Whoever writes the AOF takes the list with TakeOwn. List and stream together are in the order in
 // which the data changed, because a replica's link calls AppendRaw while it holds the locks of the
 // keys that the master's command has changed.
 
-// A master has such changes, too, when a script has said that only the log is to get them
+// A master has such changes, too, when a script has said that only the AOF is to get them
 // (AppendForAOF).
 
-// Own is a piece of what the stream does not have and the log needs.
+// Own is a piece of what the stream does not have and the AOF needs.
 type Own struct {
 	At   int64  // offset in the stream that the piece follows
 	Seq  uint64 // 1 for the first piece, then each time one more
@@ -31,9 +31,9 @@ type Own struct {
 
 // own is the list of own changes and what is needed to write it. Guarded by Feed.mu.
 type own struct {
-	wanted       bool   // there is a log
+	wanted       bool   // there is an AOF
 	db           int    // database that the stream has selected at its end
-	aofDBUnknown bool   // which database the log has selected is not known
+	aofDBUnknown bool   // which database the AOF has selected is not known
 	seq          uint64 // number of the newest piece
 	list         []Own
 }
@@ -58,7 +58,7 @@ func (f *Feed) Divert(on bool, db int) {
 //kvorum:inline
 func (f *Feed) Diverts() bool { return f.diverts.Load() }
 
-// SetAOFEnabled says whether there is a log, which takes the own changes. Exclusive (gate).
+// SetAOFEnabled says whether there is an AOF, which takes the own changes. Exclusive (gate).
 func (f *Feed) SetAOFEnabled(on bool) {
 	f.mu.Lock()
 	f.own.wanted = on
@@ -75,7 +75,7 @@ func (f *Feed) TakeOwn(dst []Own) []Own {
 	return dst
 }
 
-// DropOwn empties the list of own changes, which nobody has taken, for a log that begins now with a
+// DropOwn empties the list of own changes, which nobody has taken, for an AOF that begins now with a
 // snapshot: the snapshot has these changes already. Exclusive (gate).
 func (f *Feed) DropOwn() {
 	f.mu.Lock()
@@ -97,7 +97,7 @@ func (f *Feed) OwnWritten(size int) { f.ownBytes.Add(-int64(size)) }
 // OwnBytes returns the size of the own changes that are not written yet: see OwnWritten.
 func (f *Feed) OwnBytes() int64 { return f.ownBytes.Load() }
 
-// AppendWithoutAOF is AppendRaw of commands that the log does not get as they are: what they have changed
+// AppendWithoutAOF is AppendRaw of commands that the AOF does not get as they are: what they have changed
 // are own changes, appended before.
 func (f *Feed) AppendWithoutAOF(data []byte, selected int) {
 	f.settleOwn()
@@ -111,7 +111,7 @@ func (f *Feed) AppendWithoutAOF(data []byte, selected int) {
 	f.unlock()
 }
 
-// AppendOwn gives the log of a replica whole commands of its master that have changed data, and that the stream must not
+// AppendOwn gives the AOF of a replica whole commands of its master that have changed data, and that the stream must not
 // have. selected is the database that they leave selected.
 func (f *Feed) AppendOwn(data []byte, selected int) {
 	if !f.diverts.Load() {
@@ -143,7 +143,7 @@ func (f *Feed) mergeOwn() (more bool) {
 	}
 	put := func(command []byte, to int) {
 		if to&controlDB != 0 {
-			return // the log does not need it
+			return // the AOF does not need it
 		}
 		to &^= aofDB
 		if to != db {
@@ -200,7 +200,7 @@ func (f *Feed) addOwn(b []byte) {
 	f.ownBytes.Add(int64(len(b)))
 }
 
-// putForAOF gives commands to the log of a server whose rings feed the stream. They stand in b and
+// putForAOF gives commands to the AOF of a server whose rings feed the stream. They stand in b and
 // more, begin with a SELECT, and leave database db selected. Under mu.
 func (f *Feed) putForAOF(b, more []byte, db int) {
 	if !f.own.wanted {
@@ -217,7 +217,7 @@ func (f *Feed) putForAOF(b, more []byte, db int) {
 	f.addOwn(b)
 }
 
-// mergeDivided is mergeGroup for a group in which the log gets other effects than the stream. The log
+// mergeDivided is mergeGroup for a group in which the AOF gets other effects than the stream. The AOF
 // skips what the stream gets of the group, and has the group as a piece of its own behind it.
 func (f *Feed) mergeDivided(r *Ring, command []byte, db int) {
 	b, aofSelected := appendSelect(nil, db&^markedDB), db&^markedDB

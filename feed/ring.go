@@ -26,7 +26,7 @@ const (
 
 	flagMulti = 1 << 0 // first of several effects
 	flagMore  = 1 << 1 // another effect of the group follows
-	// flagForAOF marks the first record of a group in which the log gets effects that the stream
+	// flagForAOF marks the first record of a group in which the AOF gets effects that the stream
 	// does not have.
 	flagForAOF = 1 << 2
 
@@ -72,10 +72,10 @@ type Ring struct {
 	lastPos    int    // position of the group's newest record in that chunk
 	count      int    // effects in the open group
 	depth      int    // calls of Begin without their End
-	forAOF     bool   // the open group has effects for the log only
-	needed     bool   // the open group has effects that the log needs
+	forAOF     bool   // the open group has effects for the AOF only
+	needed     bool   // the open group has effects that the AOF needs
 	last       uint64 // number of the newest effect published
-	lastForAOF uint64 // number of the newest effect published that the log needs
+	lastForAOF uint64 // number of the newest effect published that the AOF needs
 	flushed    uint64 // value of last at the last Flush
 	skipped    int    // calls of FlushLazy since the last Flush
 	appended   int64  // bytes of records published
@@ -112,11 +112,11 @@ func (r *Ring) Append(db int, args ...[]byte) {
 // Marks in the database number of a record.
 const (
 	controlDB = 1 << 31 // a control command
-	aofDB     = 1 << 30 // a command for the log only
+	aofDB     = 1 << 30 // a command for the AOF only
 	markedDB  = controlDB | aofDB
 )
 
-// AppendControl is Append of a command that the log does not need, such as PUBLISH: it has its
+// AppendControl is Append of a command that the AOF does not need, such as PUBLISH: it has its
 // place in the stream, but cursors may skip it. Nothing happens while Feed.DropMessages says so.
 func (r *Ring) AppendControl(db int, args ...[]byte) {
 	if !r.f.dropsMessages.Load() {
@@ -124,7 +124,7 @@ func (r *Ring) AppendControl(db int, args ...[]byte) {
 	}
 }
 
-// AppendForAOF is Append of a command that only the log gets: it is in no stream, but in the list
+// AppendForAOF is Append of a command that only the AOF gets: it is in no stream, but in the list
 // that TakeOwn returns.
 func (r *Ring) AppendForAOF(db int, args ...[]byte) {
 	r.forAOF = r.forAOF || r.depth > 0
@@ -195,7 +195,7 @@ func (r *Ring) Last() uint64 { return r.last }
 // Waiting returns the bytes of effects that are still in the ring, to within chunkSize. By the owner.
 func (r *Ring) Waiting() int64 { return r.appended - r.merged.Load() }
 
-// LastForAOF returns the number of the last effect published that the log needs: all but control commands. 0 before
+// LastForAOF returns the number of the last effect published that the AOF needs: all but control commands. 0 before
 // the first.
 func (r *Ring) LastForAOF() uint64 { return r.lastForAOF }
 

@@ -24,7 +24,7 @@ type Function struct {
 
 // Functions are the compiled libraries of a server. All of them share one machine, so that the
 // variables of a library keep their values whoever calls. It may only be used by a goroutine that
-// runs alone.
+// runs exclusively.
 type Functions struct {
 	Libraries  []*Library   // all libraries, in the order in which they were first loaded
 	list       library.List // what Libraries are compiled from

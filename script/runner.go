@@ -31,7 +31,7 @@ type Host interface {
 	Await(wait func())
 	// Log writes a line; level is 0 (debug) to 3 (warning).
 	Log(level int, text string)
-	// Replicate says who gets the effects of the following commands: bit 0 the log, bit 1 replicas.
+	// Replicate says who gets the effects of the following commands: bit 0 the AOF, bit 1 replicas.
 	Replicate(to int)
 	// MayRun reports whether the client may run a command; ok is false if there is no such command.
 	MayRun(args [][]byte) (may, ok bool)

@@ -13,7 +13,7 @@ import (
 // The keys that clients may have in their caches. They lie outside of the Go heap: there may be a
 // million of them, and the garbage collector would look at each.
 //
-//	shard ► table of handles ► block: | size of key 4 | ids 4 | id 8 ... room | key |
+//	shard ► table of handles ► block: | size of key 4 | ids 4 | id 8 ... free | key |
 //
 // The key stands at the end of its block: ids are added as long as there is room in front of it.
 // Keys of the same name in different databases share a block, since messages name no database.

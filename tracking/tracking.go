@@ -236,7 +236,7 @@ func (r *Registry) Retire() bool {
 // Any reports whether any client tracks.
 func (r *Registry) Any() bool { return r.count.Load() > 0 }
 
-// Counts are the figures about tracking in INFO.
+// Counts are the statistics about tracking in INFO.
 type Counts struct {
 	Clients  int64 // clients that track
 	Keys     int64 // keys remembered
@@ -244,7 +244,7 @@ type Counts struct {
 	Prefixes int64 // prefixes that clients listen to
 }
 
-// Counts returns the figures about tracking in INFO.
+// Counts returns the statistics about tracking in INFO.
 func (r *Registry) Counts() Counts {
 	return Counts{Clients: r.count.Load(), Keys: r.table.keys.Load(), Items: r.table.items.Load(), Prefixes: r.listened.Load()}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A wrong rate would falsify SLOWLOG and every latency figure.
+// A wrong rate would falsify SLOWLOG and every latency measurement.
 func TestTicksRunLikeTheMonotonicClock(t *testing.T) {
 	c := New()
 	for attempt := 0; ; attempt++ {

@@ -10,7 +10,7 @@ type Progress struct {
 }
 
 type serverProgress struct {
-	bytes    int64 // loaded or received, at the last look
+	bytes    int64 // loaded or received, at the last poll
 	attempts int   // loads and full resyncs that have ended or begun again
 	leastLag int64 // in bytes, since the last of them; 0 if the server has not lagged
 }

@@ -14,22 +14,22 @@ import (
 // return the file system that the next start would find.
 //
 // For each file it keeps the bytes that are on the disk and the writes since the last sync; for
-// each folder the names that are on the disk and the changes since the last sync. Folders
+// each directory the names that are on the disk and the changes since the last sync. Directories
 // themselves are on the disk as soon as they are made: few programs sync them.
 type Mem struct {
 	mu   sync.Mutex
 	dirs map[string]*memDir
 }
 
-// memDir is a folder.
+// memDir is a directory.
 type memDir struct {
 	now      map[string]*inode // files by name, as programs see them
 	stable   map[string]*inode // files by name, as they are on the disk
 	unsynced []nameChange      // changes that are not on the disk yet, oldest first
 }
 
-// nameChange is a change of the names in a folder: it removes one, makes one, or both. So a
-// rename within a folder is one change (V3).
+// nameChange is a change of the names in a directory: it removes one, makes one, or both. So a
+// rename within a directory is one change (V3).
 type nameChange struct {
 	removed string // "" for none
 	made    string // "" for none
@@ -53,7 +53,7 @@ type write struct {
 
 var _ FS = (*Mem)(nil)
 
-// NewMem returns an empty file system with two folders: the root "/" and the working folder ".".
+// NewMem returns an empty file system with two directories: the root "/" and the working directory ".".
 func NewMem() *Mem {
 	return &Mem{dirs: map[string]*memDir{".": newMemDir(), "/": newMemDir()}}
 }
@@ -62,7 +62,7 @@ func newMemDir() *memDir {
 	return &memDir{now: make(map[string]*inode), stable: make(map[string]*inode)}
 }
 
-// clean splits a path into its folder and the name in the folder.
+// clean splits a path into its directory and the name in the directory.
 func clean(name string) (dir, base string) {
 	name = path.Clean(name)
 	return path.Dir(name), path.Base(name)
@@ -70,7 +70,7 @@ func clean(name string) (dir, base string) {
 
 func pathErr(op, name string, err error) error { return &fs.PathError{Op: op, Path: name, Err: err} }
 
-// find returns the folder and the file of a path; node is nil if the file does not exist.
+// find returns the directory and the file of a path; node is nil if the file does not exist.
 func (m *Mem) find(op, name string) (d *memDir, base string, node *inode, err error) {
 	dir, base := clean(name)
 	d = m.dirs[dir]
@@ -119,7 +119,7 @@ func (n *inode) sync() {
 }
 
 // Crash returns the file system that the next start finds if the power fails now; m does not
-// change. If a folder has n changes that are not synced, or a file n bytes, the first survive(n)
+// change. If a directory has n changes that are not synced, or a file n bytes, the first survive(n)
 // of them are there. With survive == nil nothing unsynced is there.
 func (m *Mem) Crash(survive func(n int) int) *Mem {
 	if survive == nil {
@@ -273,7 +273,7 @@ func (m *Mem) make(name string) (*memFile, error) {
 	return &memFile{m: m, name: name, node: node, writes: true}, nil
 }
 
-// Rename implements FS. Folders are not renamed.
+// Rename implements FS. Directories are not renamed.
 func (m *Mem) Rename(from, to string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

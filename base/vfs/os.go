@@ -13,7 +13,7 @@ import (
 // OS is the file system of the machine.
 type OS struct{}
 
-// Permissions of new files and folders; the umask removes some.
+// Permissions of new files and directories; the umask removes some.
 const (
 	fileMode = 0o644
 	dirMode  = 0o755
@@ -103,8 +103,8 @@ func (OS) Touch(name string) error {
 }
 
 // SyncDir implements FS. Some file systems, of networks or of virtual machines' hosts, cannot
-// sync a folder and return EINVAL or EBADF. This is not an error, because nothing more can be
-// done for the names in the folder.
+// sync a directory and return EINVAL or EBADF. This is not an error, because nothing more can be
+// done for the names in the directory.
 func (OS) SyncDir(name string) error {
 	d, err := os.Open(name)
 	if err != nil {

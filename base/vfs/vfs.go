@@ -7,11 +7,11 @@
 // Programs, which have only the real file system, call Replace for these steps.
 //
 // Names are paths with slashes. Relative ones are relative to the working directory of the
-// process (OS), or to a working folder that is not the root (Mem).
+// process (OS), or to a working directory that is not the root (Mem).
 //
 // A crash leaves what POSIX promises and no more. V1: bytes of a file survive once Sync has
 // returned; of later writes any beginning may survive. V2: the creation, renaming or removal of a
-// name survives once SyncDir of its folder has returned; of later changes in this folder, in
+// name survives once SyncDir of its directory has returned; of later changes in this directory, in
 // their order, any beginning may survive. V3: Rename replaces the old file in one step: a reader
 // finds either the old file or the new one.
 //
@@ -47,17 +47,17 @@ type FS interface {
 	// Link gives a file a second name. It returns fs.ErrExist if the name is in use. Some file
 	// systems do not support it.
 	Link(from, to string) error
-	// Remove removes a file or an empty folder.
+	// Remove removes a file or an empty directory.
 	Remove(name string) error
-	// Mkdir makes a folder. It is no error if the folder exists.
+	// Mkdir makes a directory. It is no error if the directory exists.
 	Mkdir(name string) error
-	// List returns the names in a folder, sorted.
+	// List returns the names in a directory, sorted.
 	List(name string) ([]string, error)
-	// Stat describes a file or a folder.
+	// Stat describes a file or a directory.
 	Stat(name string) (Info, error)
 	// Touch sets the modification time of an existing file to the present, by the clock of the file system.
 	Touch(name string) error
-	// SyncDir brings the names in a folder to the disk, if the file system supports it.
+	// SyncDir brings the names in a directory to the disk, if the file system supports it.
 	SyncDir(name string) error
 }
 
@@ -131,7 +131,7 @@ func WriteFile(fsys FS, name string, data []byte) error {
 	return err
 }
 
-// Exists reports whether a file or folder with this name exists.
+// Exists reports whether a file or directory with this name exists.
 func Exists(fsys FS, name string) bool {
 	_, err := fsys.Stat(name)
 	return err == nil

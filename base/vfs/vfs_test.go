@@ -189,7 +189,7 @@ func TestRenameIsAtomic(t *testing.T) {
 	}
 }
 
-// If a file system cannot sync folders, as /proc, SyncDir returns no error; if the folder does
+// If a file system cannot sync directories, as /proc, SyncDir returns no error; if the directory does
 // not exist it does.
 func TestSyncDirWhereFoldersCannotBeSynced(t *testing.T) {
 	const dir = "/proc"

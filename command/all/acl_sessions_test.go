@@ -169,7 +169,7 @@ func TestUsersSurviveInConfiguration(t *testing.T) {
 	}
 }
 
-// When a client deletes its own user in a transaction, the commands that follow run with the rights of the user
+// When a client deletes its own user in a transaction, the commands that follow run with the permissions of the user
 // default.
 func TestTransactionGoesOnWithoutItsUser(t *testing.T) {
 	s := servertest.Start(t)

@@ -139,7 +139,7 @@ func TestManyExpiredFieldsAreGone(t *testing.T) {
 }
 
 // TestTickRemovesExpiredFields: no command touches the fields. Each must be removed within a tick of
-// the wheel and a pause between looks after its due time, and not before, even if its hash was
+// the wheel and a pause between polls after its expiry time, and not before, even if its hash was
 // renamed, copied or moved meanwhile.
 func TestTickRemovesExpiredFields(t *testing.T) {
 	const (
@@ -163,12 +163,12 @@ func TestTickRemovesExpiredFields(t *testing.T) {
 		case 2:
 			run(s, "RENAME "+key+" new:"+key)
 			key = "new:" + key
-		case 3: // the TTL is refreshed: the present ticket fires too early
+		case 3: // the TTL is refreshed: the present timer fires too early
 			ms += 90
 			run(s, fmt.Sprintf("HPERSIST %s FIELDS 1 f\nHPEXPIRE %s %d FIELDS 1 f", key, key, ms))
 		case 4:
 			run(s, "HSET "+key+" large "+strings.Repeat("x", 100))
-		case 5: // the field is deleted, and comes back with an earlier due time
+		case 5: // the field is deleted, and comes back with an earlier expiry time
 			run(s, fmt.Sprintf("HDEL %s f\nHSET %s f v\nHPEXPIRE %s 1 FIELDS 1 f", key, key, key))
 			ms = 1
 		}
@@ -225,8 +225,8 @@ func TestStormOfFieldsIsSliced(t *testing.T) {
 	}
 }
 
-// TestReplayKeepsExpiredFields: a command in a log may name a field that has expired since. It means
-// that field: only the log itself removes it.
+// TestReplayKeepsExpiredFields: a command in an AOF may name a field that has expired since. It means
+// that field: only the AOF itself removes it.
 func TestReplayKeepsExpiredFields(t *testing.T) {
 	hand, s := eventful(t)
 	hand.Advance(1000)
@@ -280,7 +280,7 @@ func TestSortMissesExpiredFields(t *testing.T) {
 	}
 }
 
-// A command removes only some fields if many are due at once. The others must count as absent also where the command
+// A command removes only some fields if many expire at once. The others must count as absent also where the command
 // is replayed.
 func TestFieldsThatAreKeptThoughExpiredAreAbsentWhereTheCommandIsReplayed(t *testing.T) {
 	const fields = 200
@@ -289,7 +289,7 @@ func TestFieldsThatAreKeptThoughExpiredAreAbsentWhereTheCommandIsReplayed(t *tes
 		for i := range fields {
 			run(s, fmt.Sprintf("HSET h f%d 5\nHPEXPIRE h 100 FIELDS 1 f%d", i, i))
 		}
-		_, copied := eventful(t) // a replica: its clock stands still, so that no field becomes due there
+		_, copied := eventful(t) // a replica: its clock stands still, so that no field expires there
 		feed := func() {
 			for _, effect := range s.Effects() {
 				copied.Do(strings.Fields(effect)[1:]...)

@@ -58,7 +58,7 @@ func TestJSONChangesAreFedAndPublished(t *testing.T) {
 	}
 }
 
-// Logs and streams are replayed in RESP2, and by servers that reject surplus arguments.
+// AOFs and streams are replayed in RESP2, and by servers that reject surplus arguments.
 func TestJSONWritesOfRESP3ClientsAreFedInAPlainForm(t *testing.T) {
 	for line, want := range map[string]string{
 		"JSON.ARRPOP k FORMAT EXPAND $.a 0":     "JSON.ARRPOP k $.a 0",

@@ -60,7 +60,7 @@ func TestExpiredKeyIsAbsent(t *testing.T) {
 }
 
 // TestTickRemovesExpiredKeys: no command touches the keys. Each must be removed within a tick of the
-// wheel and a pause between looks after its due time, and not before.
+// wheel and a pause between polls after its expiry time, and not before.
 func TestTickRemovesExpiredKeys(t *testing.T) {
 	const (
 		keys     = 200

@@ -9,7 +9,7 @@ import (
 )
 
 // Removed keys are fed as UNLINK or as DEL, as two directives say: lazyfree-lazy-expire decides for
-// due times that have passed, lazyfree-lazy-server-del for keys that a command has left without
+// expiry times that have passed, lazyfree-lazy-server-del for keys that a command has left without
 // elements.
 func TestRemovalIsFedAsTheDirectivesSay(t *testing.T) {
 	const past = "1"

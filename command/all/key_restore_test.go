@@ -10,7 +10,7 @@ import (
 	"kvorum/engine/enginetest"
 )
 
-// RESTORE is fed with an absolute due time, or as DEL if that time has passed already.
+// RESTORE is fed with an absolute expiry time, or as DEL if that time has passed already.
 func TestRestoreEffects(t *testing.T) {
 	s := enginetest.New(t, all.Families()...)
 	s.Do("CONFIG", "SET", "notify-keyspace-events", "AKEn")

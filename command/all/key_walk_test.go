@@ -324,7 +324,7 @@ func TestObjectHelp(t *testing.T) {
 	}
 }
 
-// TestReplayKeepsExpiredKeys: a command in a log may name a key that has expired since. It still
+// TestReplayKeepsExpiredKeys: a command in an AOF may name a key that has expired since. It still
 // means that key; a later PERSIST keeps the key for good.
 func TestReplayKeepsExpiredKeys(t *testing.T) {
 	s := enginetest.NewAt(t, clock.NewManual(1_000_000).Clock(), all.Families()...)

@@ -12,7 +12,7 @@ import (
 	"kvorum/engine/enginetest"
 )
 
-// Replicas and logs of an older Redis understand what newer commands feed, and get the same data.
+// Replicas and AOFs of an older Redis understand what newer commands feed, and get the same data.
 func TestNewerCommandsAreFedAsOlderOnes(t *testing.T) {
 	for _, c := range []struct{ family, newest, requests string }{
 		{"hashcmd", "8", `
@@ -92,7 +92,7 @@ func TestNewerCommandsAreFedAsOlderOnes(t *testing.T) {
 	}
 }
 
-// Where an old command has a newer option, replicas and logs get its result, and never the command.
+// Where an old command has a newer option, replicas and AOFs get its result, and never the command.
 func TestResultsOfNewerOptionsAreFed(t *testing.T) {
 	now := clock.NewManual(enginetest.StartMs).Clock()
 	first, second := enginetest.NewAt(t, now, all.Families()...), enginetest.NewAt(t, now, all.Families()...)

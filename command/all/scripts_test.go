@@ -12,7 +12,7 @@ import (
 	"kvorum/server/servertest"
 )
 
-// The scripts and traces of each family are in its folder: command/setcmd/testdata. One program tests all of them,
+// The scripts and traces of each family are in its directory: command/setcmd/testdata. One program tests all of them,
 // because all need all families, and linking takes longer than the tests:
 //
 //	go test ./command/all -run Script/setcmd/sintercard
@@ -20,7 +20,7 @@ import (
 // inServer are the families whose scripts need a whole server. For others an engine is enough.
 var inServer = []string{"aclcmd", "conncmd", "pubsubcmd", "replcmd", "scriptcmd", "servercmd", "txncmd"}
 
-// eachFamily calls run for all families that have a folder testdata/sub.
+// eachFamily calls run for all families that have a directory testdata/sub.
 func eachFamily(t *testing.T, sub string, run func(t *testing.T, family, dir string)) {
 	t.Helper()
 	dirs, err := filepath.Glob(filepath.Join("..", "*", "testdata", sub))
@@ -33,7 +33,7 @@ func eachFamily(t *testing.T, sub string, run func(t *testing.T, family, dir str
 	}
 }
 
-// scripts runs the scripts in the folders testdata/sub of all families.
+// scripts runs the scripts in the directories testdata/sub of all families.
 func scripts(t *testing.T, sub string) {
 	eachFamily(t, sub, func(t *testing.T, family, dir string) {
 		datadriven.Dir(t, dir, func(t *testing.T) datadriven.Exec {
@@ -72,7 +72,7 @@ func TestScriptWire(t *testing.T) {
 // summaries are worded differently.
 func TestRows(t *testing.T) { scripts(t, "rows") }
 
-// TestTrace compares what commands feed to replicas and logs, the events that they publish and the changes that they
+// TestTrace compares what commands feed to replicas and AOFs, the events that they publish and the changes that they
 // count with what a real server does.
 func TestTrace(t *testing.T) {
 	eachFamily(t, "trace", func(t *testing.T, _, dir string) {

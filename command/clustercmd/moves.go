@@ -161,7 +161,7 @@ func slotsBetween(bounds [][]byte) *slot.Set {
 	return &slots
 }
 
-// slotsSpec tells a log and replicas which slots are hidden: keys that come to this node, or that it still
+// slotsSpec tells an AOF and replicas which slots are hidden: keys that come to this node, or that it still
 // has to delete.
 //
 // COMPAT: cluster-hidden: Redis does not know the command.

@@ -44,10 +44,10 @@ const (
 	errStatsTwice  = "-ERR Multiple filters of the same type are disallowed."
 )
 
-// slotMetrics are the figures of a slot. All but key-count need cluster-slot-stats-enabled.
+// slotMetrics are the metrics of a slot. All but key-count need cluster-slot-stats-enabled.
 var slotMetrics = [...]string{"key-count", "cpu-usec", "network-bytes-in", "network-bytes-out"}
 
-// slotRow is a slot with its figures, in the order of slotMetrics.
+// slotRow is a slot with its metrics, in the order of slotMetrics.
 type slotRow struct {
 	slot    int
 	metrics [len(slotMetrics)]uint64
@@ -56,7 +56,7 @@ type slotRow struct {
 // slotQuery is a request of CLUSTER SLOT-STATS.
 type slotQuery struct {
 	first, last int
-	orderBy     int // index in slotMetrics of the figure to sort by; -1: the rows stay in the order of their slots
+	orderBy     int // index in slotMetrics of the metric to sort by; -1: the rows stay in the order of their slots
 	ascending   bool
 	limit       int
 }
@@ -145,7 +145,7 @@ func (q *slotQuery) readOrder(c *command.Ctx, metrics []string) bool {
 	return problem == ""
 }
 
-// reply writes the rows that the query asks for. Slots with equal figures stay in ascending order.
+// reply writes the rows that the query asks for. Slots with equal values stay in ascending order.
 func (q *slotQuery) reply(w *resp.Writer, rows []slotRow, metrics []string) {
 	if q.orderBy >= 0 {
 		slices.SortFunc(rows, func(a, b slotRow) int {

@@ -54,7 +54,7 @@ const ClientBytes = 768
 // take fills in the facts about a session. buffers is the memory of its connection's buffers in
 // bytes. Clients of one loop share the buffers for input that is read and answered at once. So only
 // kept input counts (argv-mem: complete arguments of an incomplete request, qbuf: the rest,
-// qbuf-free: free room behind it), and output that the socket did not take (oll, omem). The caller
+// qbuf-free: free space behind it), and output that the socket did not take (oll, omem). The caller
 // is on the session's loop.
 //
 // COMPAT: client-buffers: the size of the reply buffer is computed; there is no such buffer.

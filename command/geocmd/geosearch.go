@@ -353,7 +353,7 @@ const (
 	elementsPerMember = 4
 	// cornersPerElement is how many corners of a polygon are looked at in the time in which an element is replied.
 	cornersPerElement = 16
-	// spareMatches is the least number of matches beyond COUNT that are gathered before the excess
+	// spareMatches is the least number of matches beyond COUNT that are collected before the excess
 	// is dropped.
 	spareMatches = 1000
 	// matchBytes is about the working memory of a match and its name, in lists that are copied to grow.

@@ -32,7 +32,7 @@ type fieldOptions struct {
 	setting bool // the command is HSETEX: fields come with values
 
 	ttl       ttlChange
-	expiry    int64 // new due time in Unix milliseconds, if ttl is ttlSet
+	expiry    int64 // new expiry time in Unix milliseconds, if ttl is ttlSet
 	condition fieldCondition
 	onKey     fieldCondition
 	list      [][]byte // fields; in HSETEX fields and values in turns

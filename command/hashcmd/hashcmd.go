@@ -110,6 +110,6 @@ func fieldsGone(c *command.Ctx, e keyspace.Entry, h *hash.Hash, count int) {
 	if h.Stored() == 0 {
 		c.Remove(c.Keys[0], e)
 	} else if object.Load(e.Rec).Timed() {
-		c.DB.FieldsPersisted(c.Keys[0], e.Rec) // on a replica no ticket would ever tell
+		c.DB.FieldsPersisted(c.Keys[0], e.Rec) // on a replica no timer would ever tell
 	}
 }

@@ -82,8 +82,8 @@ var conditionTokens = [...][]byte{
 	ifAnyAndLess: []byte("LT"), // an effect names only the fields that have changed
 }
 
-// met reports whether the condition holds. have is the field's due time, 0 for none, which counts
-// as infinite; want is the new due time.
+// met reports whether the condition holds. have is the field's expiry time, 0 for none, which counts
+// as infinite; want is the new expiry time.
 func (cond condition) met(have, want int64) bool {
 	switch cond {
 	case ifNone:
@@ -144,7 +144,7 @@ func expireFields(c *command.Ctx, base, unit int64) {
 	}
 }
 
-// parseExpiry turns argument at, which counts units of unit milliseconds from base, into a due time in
+// parseExpiry turns argument at, which counts units of unit milliseconds from base, into an expiry time in
 // Unix milliseconds; ok is false after the error reply.
 func parseExpiry(c *command.Ctx, at int, base, unit int64) (expiry int64, ok bool) {
 	n, ok := c.Int(at)
@@ -263,7 +263,7 @@ func replyEach(c *command.Ctx, fields [][]byte, reply int64) {
 
 var hdelName = []byte("HDEL")
 
-// deleteFields removes the fields whose condition holds for a due time that is past. It replies for
+// deleteFields removes the fields whose condition holds for an expiry time that is past. It replies for
 // each field, and returns how many it has removed.
 func deleteFields(c *command.Ctx, h *hash.Hash, fields [][]byte, cond condition, expiry int64) (deleted int) {
 	for _, f := range fields {
@@ -289,7 +289,7 @@ var (
 	fieldsName     = []byte("FIELDS")
 )
 
-// setFieldsExpiry gives the due time to the fields whose condition holds. It replies for each field,
+// setFieldsExpiry gives the expiry time to the fields whose condition holds. It replies for each field,
 // feeds the change, and returns how many fields it has changed.
 func setFieldsExpiry(c *command.Ctx, h *hash.Hash, fields [][]byte, cond condition, expiry int64) (set int) {
 	words := append(c.Words[:0], hpexpireatName, c.Keys[0].Bytes, num.AppendInt(c.Scratch[:0], expiry))

@@ -46,7 +46,7 @@ func hgetex(c *command.Ctx) {
 			replyField(c, &h, f)
 		}
 	case o.ttl == ttlSet && c.DeletesAtOnce(o.expiry):
-		takeFields(c, e, &h, o.list) // the fields are due already
+		takeFields(c, e, &h, o.list) // the fields have expired already
 	default:
 		o.readAndChange(c, e, &h)
 	}
@@ -72,7 +72,7 @@ func takeFields(c *command.Ctx, e keyspace.Entry, h *hash.Hash, fields [][]byte)
 
 var hpersistName = []byte("HPERSIST")
 
-// readAndChange replies the fields, and gives those that exist the due time of the options, or takes
+// readAndChange replies the fields, and gives those that exist the expiry time of the options, or takes
 // their TTL. It feeds the change.
 func (o *fieldOptions) readAndChange(c *command.Ctx, e keyspace.Entry, h *hash.Hash) {
 	k := c.Keys[0]

@@ -56,7 +56,7 @@ func hincrbyfloat(c *command.Ctx) {
 	changed(c, "hincrbyfloat", 1)
 	// The sum is fed, not the increment, so that rounding happens only once.
 	c.Effect(hsetName, c.Args[1], c.Args[2], c.Buf2)
-	// COMPAT: hincrbyfloat-ttl: on Redis's replicas, and in its logs, the field loses its TTL.
+	// COMPAT: hincrbyfloat-ttl: on Redis's replicas, and in its AOFs, the field loses its TTL.
 	keptEffect(c, &h, c.Args[2])
 	c.W.Bulk(c.Buf2)
 }

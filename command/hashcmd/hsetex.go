@@ -58,9 +58,9 @@ func hsetex(c *command.Ctx) {
 	notePairs(c, o.list)
 	changed(c, "hset", len(o.list)/2)
 	if o.ttl == ttlSet {
-		h.MakeTimed() // Redis changes the encoding even if the fields are due already
+		h.MakeTimed() // Redis changes the encoding even if the fields have expired already
 	}
-	// A log or a master removes expired fields with a command of its own: until then they stay.
+	// An AOF or a master removes expired fields with a command of its own: until then they stay.
 	if o.ttl == ttlSet && c.DeletesAtOnce(o.expiry) {
 		o.drop(c, e, &h)
 	} else {
@@ -83,7 +83,7 @@ func (o *fieldOptions) met(e keyspace.Entry, h *hash.Hash) bool {
 	return true
 }
 
-// drop removes the fields that were just set, since they are due already, and the key with its last
+// drop removes the fields that were just set, since they have expired already, and the key with its last
 // field.
 func (o *fieldOptions) drop(c *command.Ctx, e keyspace.Entry, h *hash.Hash) {
 	k := c.Keys[0]
@@ -100,7 +100,7 @@ func (o *fieldOptions) drop(c *command.Ctx, e keyspace.Entry, h *hash.Hash) {
 	}
 }
 
-// finish gives the fields that were just set their due time, if the command has one, and feeds the
+// finish gives the fields that were just set their expiry time, if the command has one, and feeds the
 // change.
 //
 // COMPAT: newer-effects: the change is fed in commands that older servers know.

@@ -34,7 +34,7 @@ func hpexpiretime(c *command.Ctx) { replyExpiries(c, 0, 1) }
 // errFieldCount is the error of commands that have no other option than FIELDS.
 const errFieldCount = "-ERR Number of fields must be a positive integer"
 
-// replyExpiries is the body of HTTL and its variants. It replies due times in units of unit milliseconds,
+// replyExpiries is the body of HTTL and its variants. It replies expiry times in units of unit milliseconds,
 // rounded up, counted from base, a Unix time in milliseconds.
 func replyExpiries(c *command.Ctx, base, unit int64) {
 	e := c.Read(0)

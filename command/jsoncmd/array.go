@@ -177,7 +177,7 @@ func (x *call) popOptions() (f format, path []byte, index int, ok bool) {
 		if !ok {
 			return f, nil, 0, false
 		}
-		// A log or a master may have the request of a RESP3 client as it was sent.
+		// An AOF or a master may have the request of a RESP3 client as it was sent.
 		if !x.resp3() && x.Sess.Flags&command.Internal == 0 {
 			return f, nil, 0, x.fail(errFormatRESP2)
 		}

@@ -52,8 +52,8 @@ type condition uint8
 const (
 	ifNone    condition = 1 << iota // NX: the key has no TTL
 	ifAny                           // XX: the key has a TTL
-	ifGreater                       // GT: the key expires earlier than the new due time
-	ifLess                          // LT: the key expires later than the new due time, or never
+	ifGreater                       // GT: the key expires earlier than the new expiry time
+	ifLess                          // LT: the key expires later than the new expiry time, or never
 )
 
 // expireFrom is the body of EXPIRE and its variants. Argument 2 counts units of unit milliseconds
@@ -86,7 +86,7 @@ func expireFrom(c *command.Ctx, base, unit int64) {
 	c.Notify(command.NotifyGeneric, "expire", k.Bytes)
 }
 
-// feedExpiry feeds a due time. The conditions are fed as well: they hold wherever the effect is
+// feedExpiry feeds an expiry time. The conditions are fed as well: they hold wherever the effect is
 // replayed, since the data are the same there.
 func feedExpiry(c *command.Ctx, expiry int64, cond condition) {
 	var words [5][]byte
@@ -104,7 +104,7 @@ func feedExpiry(c *command.Ctx, expiry int64, cond condition) {
 // conditionTokens are the options by bit. At most two can be used together.
 var conditionTokens = [...][]byte{[]byte("NX"), []byte("XX"), []byte("GT"), []byte("LT")}
 
-// met reports whether the conditions hold. have is the present due time, -1 for none, which counts
+// met reports whether the conditions hold. have is the present expiry time, -1 for none, which counts
 // as infinite; want is the new one.
 func (cond condition) met(have, want int64) bool {
 	switch {
@@ -148,7 +148,7 @@ func parseCondition(c *command.Ctx) (cond condition, ok bool) {
 	return cond, true
 }
 
-// parseExpiry turns argument 2 into a due time in Unix milliseconds, which may be
+// parseExpiry turns argument 2 into an expiry time in Unix milliseconds, which may be
 // negative; ok is false after the error reply.
 func parseExpiry(c *command.Ctx, base, unit int64) (expiry int64, ok bool) {
 	n, ok := c.Int(2)
@@ -159,6 +159,6 @@ func parseExpiry(c *command.Ctx, base, unit int64) (expiry int64, ok bool) {
 		c.Err("-ERR invalid expire time in '" + c.Spec.FullName() + "' command")
 		return 0, false
 	}
-	// COMPAT: due-max: a record has 56 bits for the due time.
+	// COMPAT: due-max: a record has 56 bits for the expiry time.
 	return min(n*unit+base, object.ExpiryMax), true
 }

@@ -9,7 +9,7 @@
 //
 // I1: an Entry is used only until the next write to its database, and a look-up that removes an
 // expired key is such a write: commands of several keys look each key up again. I2: what a handler
-// feeds gives the same data at any later time: due times are absolute. I3: a handler that locks
+// feeds gives the same data at any later time: expiry times are absolute. I3: a handler that locks
 // shards itself locks one at a time, and feeds an effect under the lock of its key's shard.
 package keycmd
 

@@ -22,13 +22,13 @@ import (
 //	DEL k1
 //
 // Its keys are pinned, and it holds no lock while it waits: on the event loop itself if the keys are
-// small and the loop has a connection to the other server, else on a goroutine. Replicas and the log get one
+// small and the loop has a connection to the other server, else on a goroutine. Replicas and the AOF get one
 // DEL of the keys that went.
 //
 // Redis 7.4 and Valkey 9 have forms of their own for a hash with TTLs on fields. If the target cannot read such a
 // payload, it gets one in the form of Valkey.
 //
-// With min-sync-replicas nothing is sent before it is safe, and before this server is known to be the master still.
+// With min-sync-replicas nothing is sent before it is committed, and before this server is known to be the master still.
 //
 // COMPAT: migrate-beside: other clients are served while it waits for the other server, except in a
 // transaction or a script. It fails if FLUSHALL or a script changes its keys meanwhile.

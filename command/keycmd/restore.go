@@ -189,7 +189,7 @@ func readRestore(c *command.Ctx) (o restoreOptions, ok bool) {
 	return o, true
 }
 
-// restoredDead ends a RESTORE of a key whose due time has passed: nothing is stored. deleted tells
+// restoredDead ends a RESTORE of a key whose expiry time has passed: nothing is stored. deleted tells
 // that an old value was deleted for it.
 func restoredDead(c *command.Ctx, k keyspace.Key, deleted bool) {
 	if deleted {
@@ -202,7 +202,7 @@ func restoredDead(c *command.Ctx, k keyspace.Key, deleted bool) {
 
 var absttlName, hpexpireatName, fieldsName = []byte("ABSTTL"), []byte("HPEXPIREAT"), []byte("FIELDS")
 
-// feedRestore feeds the request: with the expiry time due in place of a relative TTL, and with another payload unless that is nil.
+// feedRestore feeds the request: with the absolute time expiry in place of a relative TTL, and with another payload unless that is nil.
 //
 // COMPAT: restore-effect: Redis and Valkey propagate the payload as it came.
 func feedRestore(c *command.Ctx, relative bool, expiry int64, payload []byte) {

@@ -46,7 +46,7 @@ func (l *lookupHere) find(p *sortPattern, elem []byte) (value []byte, ok bool) {
 func (l *lookupHere) pause() {}
 
 // valueOf returns the string that the pattern names in the entry: borrowed, or formatted into
-// scratch. A field of a hash that was due before nowMs counts as absent.
+// scratch. A field of a hash that expired before nowMs counts as absent.
 func (p *sortPattern) valueOf(e keyspace.Entry, nowMs int64, scratch []byte) (value []byte, ok bool) {
 	switch {
 	case !e.OK():

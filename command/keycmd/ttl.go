@@ -29,7 +29,7 @@ var (
 	pexpiretimeSpec = ttlRow("pexpiretime", "7.0.0", "Tells when a key expires, as a Unix time in milliseconds.", pexpiretime)
 )
 
-// Replies for keys without a due time.
+// Replies for keys without an expiry time.
 const (
 	ttlNone  = -1 // the key does not expire
 	ttlNoKey = -2
@@ -61,7 +61,7 @@ func expiretime(c *command.Ctx) {
 
 func pexpiretime(c *command.Ctx) { c.W.Int(expiryOf(c)) }
 
-// expiryOf returns the due time of the key in Unix milliseconds, or one of the replies for keys
+// expiryOf returns the expiry time of the key in Unix milliseconds, or one of the replies for keys
 // without one.
 func expiryOf(c *command.Ctx) int64 {
 	e := c.ReadNoTouch(0)

@@ -97,7 +97,7 @@ func functionSub(name string, arity int, flags command.Flags, summary, complexit
 }
 
 // put replaces the list of libraries, or replies the error err. What a client sends must compile;
-// what a master or a log has was accepted once, and is kept as it is.
+// what a master or an AOF has was accepted once, and is kept as it is.
 func put(c *command.Ctx, list library.List, err error) (ok bool) {
 	strict := c.Sess.Flags&command.Internal == 0
 	if err == nil && strict {

@@ -13,7 +13,7 @@ var bgrewriteaofSpec = &command.Spec{
 	Handler: bgrewriteaof,
 }
 
-// bgrewriteaof has the server rewrite the log. In a transaction the rewrite only begins later, as
+// bgrewriteaof has the server rewrite the AOF. In a transaction the rewrite only begins later, as
 // in Redis.
 func bgrewriteaof(c *command.Ctx) {
 	if c.Sess.Flags&command.InExec != 0 {
@@ -33,7 +33,7 @@ func replyOf(w *resp.Writer, reply string) {
 	w.Simple(reply[1:])
 }
 
-// debugLoadAOF loads the log again, off the loop.
+// debugLoadAOF loads the AOF again, off the loop.
 func debugLoadAOF(c *command.Ctx) {
 	host := c.Host
 	c.Sess.Task = func(w *resp.Writer) {

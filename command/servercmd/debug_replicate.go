@@ -2,7 +2,7 @@ package servercmd
 
 import "kvorum/command"
 
-// debugReplicate feeds arbitrary words to replicas, as if they were a command; the log does not get
+// debugReplicate feeds arbitrary words to replicas, as if they were a command; the AOF does not get
 // them. On a replica it feeds nothing: its stream is its master's.
 func debugReplicate(c *command.Ctx) {
 	if c.Feed != nil {

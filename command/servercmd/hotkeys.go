@@ -130,7 +130,7 @@ func (r *hotRequest) fail(problem string) {
 	}
 }
 
-// number takes an argument that must be from least to most. It returns 0 after an error.
+// number takes an argument that must be from low to high. It returns 0 after an error.
 func (r *hotRequest) number(low, high int64, problem string) int64 {
 	n, ok := num.ParseInt64(r.c.Args[r.at])
 	r.at++

@@ -63,7 +63,7 @@ func TestAge(t *testing.T) {
 	}
 }
 
-// The figures of LATENCY DOCTOR: mean, mean deviation, mean time between spikes.
+// The statistics of LATENCY DOCTOR: mean, mean deviation, mean time between spikes.
 func TestDoctorSummarizes(t *testing.T) {
 	e := command.LatencyEvent{Name: "command", MaxMs: 900, Samples: []command.LatencySample{{UnixSec: 100, Ms: 100}, {UnixSec: 110, Ms: 300}}}
 	have := diagnose([]command.LatencyEvent{e}, thresholds{monitorMs: 50, slowlogUsec: -1}, 120)

@@ -10,7 +10,7 @@ import (
 	"kvorum/resp"
 )
 
-// MEMORY STATS, DOCTOR, PURGE and MALLOC-STATS: figures of the whole server. All of them work off
+// MEMORY STATS, DOCTOR, PURGE and MALLOC-STATS: statistics of the whole server. All of them work off
 // the loop.
 
 // dbMemory is the memory of a database besides its records.
@@ -23,7 +23,7 @@ type dbMemory struct {
 // passShards is the number of shards that are looked at in one slice.
 const passShards = 64
 
-// databaseMemory reads the figures of all databases that have keys.
+// databaseMemory reads the statistics of all databases that have keys.
 func databaseMemory(ks *keyspace.Keyspace, pass command.Pass) (list []dbMemory) {
 	for i := range ks.DBCount() {
 		db := ks.DB(i)

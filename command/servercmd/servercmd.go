@@ -1,7 +1,7 @@
 // Package servercmd is the family of server commands: facts about the server and its commands, its
 // configuration, commands on whole databases, and tools for tests.
 //
-// Rows that concern all data are exclusive: they run alone. Commands that take long, or that must
+// Rows that concern all data are exclusive: no other command runs meanwhile. Commands that take long, or that must
 // stop the world for a moment, go on in a Task, off the loop. The server itself is reached only
 // through command.Host.
 package servercmd

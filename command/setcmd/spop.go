@@ -134,7 +134,7 @@ func (p *popped) add(member []byte) {
 	}
 }
 
-// feed feeds the removal of the members gathered so far.
+// feed feeds the removal of the members collected so far.
 func (p *popped) feed() {
 	words := make([][]byte, 0, 2+min(len(p.ends), effectMax))
 	from := 0

@@ -11,7 +11,7 @@ import (
 	"kvorum/script/library"
 )
 
-// prepareSpec is exclusive because a library is compiled, which only a command that runs alone may do.
+// prepareSpec is exclusive because a library is compiled, which only an exclusive command may do.
 var prepareSpec = &command.Spec{
 	Name: "prepare", Since: "7.2.0", Group: "server", Complexity: perEntry,
 	Summary: "Validates a change of shared entries and returns it as a payload for SHARED MERGE, without applying it.",

@@ -13,7 +13,7 @@ import (
 // draftBytesPerStep is how many bytes of a value may be copied for each step of work, such as adding an item to a filter.
 const draftBytesPerStep = 256
 
-// lightSteps is the most steps of an item after which a look at the clock is not worth its cost.
+// lightSteps is the most steps of an item after which a check of the clock is not worth its cost.
 const lightSteps = 8
 
 // edit is a change to the value of the first key.

@@ -45,7 +45,7 @@ func getex(c *command.Ctx) {
 	o.apply(c, e, expiry)
 }
 
-// apply changes the TTL as the options of GETEX say. A due time that has passed deletes the key at
+// apply changes the TTL as the options of GETEX say. An expiry time that has passed deletes the key at
 // once.
 func (o *setOptions) apply(c *command.Ctx, e keyspace.Entry, expiry int64) {
 	k := c.Keys[0]

@@ -44,7 +44,7 @@ type increxOptions struct {
 
 	given   bool // BYINT or BYFLOAT was given
 	byFloat bool
-	expiry  int64 // new due time in Unix milliseconds, 0 for none
+	expiry  int64 // new expiry time in Unix milliseconds, 0 for none
 }
 
 // sumRange is an increment, and the least and the greatest sum.

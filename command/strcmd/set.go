@@ -71,11 +71,11 @@ const (
 	setGet
 	setKeepTTL
 	setPersist
-	setExpire // a due time was given, in any form
+	setExpire // an expiry time was given, in any form
 	setMatch  // IFEQ, IFNE, IFDEQ or IFDNE was given
 )
 
-// timeUnit is the form in which a due time is given: the option's name.
+// timeUnit is the form in which an expiry time is given: the option's name.
 type timeUnit uint8
 
 const (
@@ -94,13 +94,13 @@ func (u timeUnit) absolute() bool { return u >= unitEXAT }
 type setOptions struct {
 	flags setFlags
 	unit  timeUnit
-	at    int // number of the argument with the due time
+	at    int // number of the argument with the expiry time
 	match match
 	want  []byte // what the old value is compared with, if match is set
 }
 
 // parse reads the options from argument from on. allowed are the options that the command has. ok
-// is false after the error reply. If an option is repeated, the last due time counts; options that
+// is false after the error reply. If an option is repeated, the last expiry time counts; options that
 // contradict each other are an error.
 func (o *setOptions) parse(c *command.Ctx, from int, allowed setFlags) (ok bool) {
 	const ttl = setKeepTTL | setPersist | setExpire
@@ -173,7 +173,7 @@ func (o *setOptions) timeOption(c *command.Ctx, i int) bool {
 	return true
 }
 
-// expiry returns the due time in Unix milliseconds; ok is false after the error
+// expiry returns the expiry time in Unix milliseconds; ok is false after the error
 // reply.
 func (o *setOptions) expiry(c *command.Ctx) (expiry int64, ok bool) {
 	expiry, ok = c.Int(o.at)
@@ -295,7 +295,7 @@ func (o *setOptions) met(c *command.Ctx, e keyspace.Entry) (met, ok bool) {
 	return true, true
 }
 
-// effect feeds a SET with an absolute due time in place of any other form, and without GET. NX and
+// effect feeds a SET with an absolute expiry time in place of any other form, and without GET. NX and
 // XX may stay: they held here, and will hold where the effect is replayed. IFEQ and the like are left
 // out, since older servers do not know them.
 func (o *setOptions) effect(c *command.Ctx, value []byte, expiry int64) {

@@ -6,7 +6,7 @@
 // Redis's order, since the order decides which error a client sees.
 //
 // I1: an Entry is used only until the next write to the database: commands of several keys look
-// each key up again. I2: what a handler feeds gives the same data at any later time: due times are
+// each key up again. I2: what a handler feeds gives the same data at any later time: expiry times are
 // absolute, and sums of floats are fed as values.
 package strcmd
 
@@ -36,7 +36,7 @@ func Specs() []*command.Spec {
 func isString(c *command.Ctx, e keyspace.Entry) bool { return c.IsType(e, object.String) }
 
 // fits reports whether a string of size bytes may become longer by more bytes, and replies the
-// error if not. Commands of a master or a log may make strings of any length.
+// error if not. Commands of a master or an AOF may make strings of any length.
 func fits(c *command.Ctx, size, more int64) bool {
 	total := size + more
 	if (total > c.MaxBulk || total < size || total < more) && c.Sess.Flags&command.Internal == 0 {

@@ -144,7 +144,7 @@ func (o *options) check(c *command.Ctx, add bool) (ok bool) {
 	case o.refs == refsNone && c.RefusesNewer("ACKED", capability.StreamReferences):
 		return false
 	case c.Sess.Flags&command.Internal != 0:
-		return true // for a master or a log any options are right
+		return true // for a master or an AOF any options are right
 	case o.limitGiven && !o.trim.Approx:
 		c.Err(errLimitExact)
 		return false

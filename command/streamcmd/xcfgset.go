@@ -59,7 +59,7 @@ func xcfgset(c *command.Ctx) {
 	c.W.OK()
 }
 
-// readSetting reads argument i, a number from 1 to most, into to, which must still be 0; ok is false
+// readSetting reads argument i, a number from 1 to limit, into to, which must still be 0; ok is false
 // after the error reply.
 func readSetting(c *command.Ctx, i int, to *int64, name string, limit int64, unit string) (ok bool) {
 	if *to != 0 {

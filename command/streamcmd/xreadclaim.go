@@ -49,7 +49,7 @@ func (r *reading) findIdle(c *command.Ctx, s *stream.Stream, g stream.Group, idl
 	})
 }
 
-// claimPauseMs is the least time between two looks at groups that have no pending entries.
+// claimPauseMs is the least time between two checks of groups that have no pending entries.
 const claimPauseMs = 100
 
 // nextClaim returns when a request that waits has to look for idle entries again. Entries that are

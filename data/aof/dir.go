@@ -10,12 +10,12 @@ import (
 	"kvorum/base/vfs"
 )
 
-// Dir says where the files of an append-only log are.
+// Dir says where the files of an AOF are.
 type Dir struct {
 	FS       vfs.FS
-	Root     string // folder that contains the log's own folder
-	Name     string // name of the log's own folder: option appenddirname
-	Filename string // start of the names of the log's files: option appendfilename
+	Root     string // directory that contains the AOF's own directory
+	Name     string // name of the AOF's own directory: option appenddirname
+	Filename string // start of the names of the AOF's files: option appendfilename
 }
 
 // OpError is a failed operation on a file, with the name of the file as Redis reports it.
@@ -38,26 +38,26 @@ func failed(op, file string, err error) error {
 	return &OpError{op, file, err}
 }
 
-// Path returns the path of the log file called name.
+// Path returns the path of the AOF file called name.
 func (d *Dir) Path(name string) string { return path.Join(d.Root, d.Name, name) }
 
-// single returns the path of the only log file that Redis versions before 7.0 kept.
+// single returns the path of the only AOF file that Redis versions before 7.0 kept.
 func (d *Dir) single() string { return path.Join(d.Root, d.Filename) }
 
 // ManifestName returns the name of the manifest.
 func (d *Dir) ManifestName() string { return d.Filename + manifestSuffix }
 
 // TempIncr returns the name of the file that receives the effects while the first base file of a
-// log is being written.
+// AOF is being written.
 func (d *Dir) TempIncr() string { return tempPrefix + d.Filename + incrSuffix }
 
-// LockName returns the name of the lock file: the server that has locked it owns the log.
+// LockName returns the name of the lock file: the server that has locked it owns the AOF.
 func (d *Dir) LockName() string { return d.Filename + LockSuffix }
 
-// Temps returns the temporary names that files have before they become part of the log.
+// Temps returns the temporary names that files have before they become part of the AOF.
 func (d *Dir) Temps() []string { return []string{d.TempIncr(), tempPrefix + d.ManifestName()} }
 
-// Lock makes this process the owner of the log until the returned file is closed. The lock file is
+// Lock makes this process the owner of the AOF until the returned file is closed. The lock file is
 // never removed: other servers ignore it, and after a removal two servers could lock two different
 // files. Errors: vfs.ErrLocked; others where the file cannot be made or locked.
 func (d *Dir) Lock() (vfs.File, error) {
@@ -72,12 +72,12 @@ func (d *Dir) Lock() (vfs.File, error) {
 	return f, nil
 }
 
-// Make creates the log's folder if it is missing.
+// Make creates the AOF's directory if it is missing.
 func (d *Dir) Make() error {
 	return failed("Can't open or create append-only dir", d.Name, d.FS.Mkdir(d.Path("")))
 }
 
-// Load reads the manifest. Without a manifest the log is empty. Errors: *ManifestError, *OpError.
+// Load reads the manifest. Without a manifest the AOF is empty. Errors: *ManifestError, *OpError.
 func (d *Dir) Load() (*Manifest, error) {
 	data, err := vfs.ReadFile(d.FS, d.Path(d.ManifestName()))
 	switch {
@@ -102,7 +102,7 @@ func (d *Dir) Save(m *Manifest) error {
 	return failed("Fail to fsync AOF directory", d.Name, d.FS.SyncDir(d.Path("")))
 }
 
-// Upgrade takes over the single log file that versions before Redis 7.0 wrote, unless m shows that
+// Upgrade takes over the single AOF file that versions before Redis 7.0 wrote, unless m shows that
 // this has been done already, and reports whether it did. The file keeps its name and becomes the
 // base file. After a crash at any point the next call completes the work.
 func (d *Dir) Upgrade(m *Manifest) (done bool, err error) {
@@ -129,7 +129,7 @@ func (d *Dir) Upgrade(m *Manifest) (done bool, err error) {
 	return true, nil
 }
 
-// Append opens a file of the log for writing; fresh empties it first. Each write goes to the end of
+// Append opens a file of the AOF for writing; fresh empties it first. Each write goes to the end of
 // the file, also after the end of a failed write was cut off.
 func (d *Dir) Append(name string, fresh bool) (f vfs.File, size int64, err error) {
 	if f, err = d.FS.Append(d.Path(name)); err == nil {
@@ -148,7 +148,7 @@ func (d *Dir) Append(name string, fresh bool) (f vfs.File, size int64, err error
 	return f, size, nil
 }
 
-// Rotate adds an empty incr file to the log, on the disk and in m, and opens it. After an error m
+// Rotate adds an empty incr file to the AOF, on the disk and in m, and opens it. After an error m
 // is unchanged.
 func (d *Dir) Rotate(m *Manifest) (vfs.File, File, error) {
 	next := m.Clone()
@@ -165,7 +165,7 @@ func (d *Dir) Rotate(m *Manifest) (vfs.File, File, error) {
 	return f, added, nil
 }
 
-// Install makes a finished file the new base file of the log, on the disk and in m. temp is the
+// Install makes a finished file the new base file of the AOF, on the disk and in m. temp is the
 // path of the finished file, which is synced already. The incr files up to number lastCovered
 // become history. pending, unless it is "", is the temporary incr file with the effects since the
 // cut: it gets its final name now. After an error m is unchanged.
@@ -195,7 +195,7 @@ func (d *Dir) Install(m *Manifest, temp string, rdb bool, seal Seal, lastCovered
 
 // Sweep removes the history files, and then their lines in the manifest (L2). It calls each with
 // the name of every file before the removal. A file that cannot be removed stays in the manifest. A
-// file that the log still uses is not removed: redis-server can list a file as both history and
+// file that the AOF still uses is not removed: redis-server can list a file as both history and
 // incr when it starts to number from 1 again.
 func (d *Dir) Sweep(m *Manifest, each func(name string)) error {
 	if len(m.History) == 0 {

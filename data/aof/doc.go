@@ -1,13 +1,13 @@
-// Package aof knows the files of the append-only log: which files there are, in which order they
+// Package aof knows the files of the AOF: which files there are, in which order they
 // are read, and what they contain.
 //
 //	appendonlydir/appendonly.aof.manifest       names the files to load, in their order
 //	appendonlydir/appendonly.aof.2.base.rdb     all data at a cut (or .base.aof: as commands)
 //	appendonlydir/appendonly.aof.5.incr.aof     the effects since that cut
 //	appendonlydir/appendonly.aof.6.incr.aof     the effects since the next cut, while a new
-//	                                            base is being written; the log grows here
+//	                                            base is being written; the AOF grows here
 //
-//	appendonlydir/appendonly.aof.history        which replication history the newest incr
+//	appendonlydir/appendonly.aof.history        which replication ID the newest incr
 //	                                            file belongs to, if known (history.go)
 //
 // A rewrite first makes a new incr file and directs all effects from the cut on to it. It then
@@ -19,7 +19,7 @@
 // commands: a Reader hands them to its caller.
 //
 //	L1  Each change of the manifest is one Rename. Before it, every file that the new
-//	    manifest names and that has content exists under its name; after it, the folder
+//	    manifest names and that has content exists under its name; after it, the directory
 //	    is synced.
 //	L2  A file is removed only when no manifest on the disk needs it.
 //	L3  The numbers of files only grow: a name is never used twice.

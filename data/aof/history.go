@@ -12,14 +12,14 @@ import (
 	"kvorum/base/vfs"
 )
 
-// The history file tells which replication history the log belongs to: when the first so many bytes
-// of the newest incr file have been executed, the data are the state of history ID at a certain
-// offset. The file lies beside the files of the log and is not in the manifest, so the log itself
+// The history file tells which replication ID the AOF belongs to: when the first so many bytes
+// of the newest incr file have been executed, the data are the state of that ID at a certain
+// offset. The file lies beside the files of the AOF and is not in the manifest, so the AOF itself
 // stays what any Redis server writes, and servers that do not know the history file ignore it.
 //
 //	| head: 64 bytes, in place | identity: 1024 | mark 0 | mark 1 | ...   64 bytes each
 //
-//	mark       at byte Pos of the incr file, the replication stream is at Offset of history ID;
+//	mark       at byte Pos of the incr file, the replication stream is at Offset of a replication ID;
 //	           the bytes from there to the next mark are the stream itself, byte for byte,
 //	           except for annotation lines (#...)
 //	head       count of marks, present size of the incr file, and its size after the next write; a flag
@@ -33,12 +33,12 @@ import (
 // the head contain the checksum of the incr file from the first mark up to their position.
 //
 // So the history file is believed only if the incr file has the content that the checksums say (P4)
-// and is not longer than announced: bytes that another server appended have no known history. While
+// and is not longer than announced: bytes that another server appended have no known replication ID. While
 // the incr file has no bytes to compare, the names and sizes of the identity must match instead.
-// After an orderly end the log is on the disk, so an incr file that is shorter has been edited, and has no known history either.
+// After an orderly end the AOF is on the disk, so an incr file that is shorter has been edited, and has no known replication ID either.
 // After an error of any operation on the history file it is given up. With appendfsync everysec it is
-// synced before and after the log, so that after a power failure it covers all that the disk has of the
-// log, unless the power failed during a sync. A history file that is older than the log claims nothing.
+// synced before and after the AOF, so that after a power failure it covers all that the disk has of the
+// AOF, unless the power failed during a sync. A history file that is older than the AOF claims nothing.
 
 // Sizes of the records of a history file, in bytes, and other parts of its format.
 const (
@@ -57,7 +57,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Mark says that the replication stream of history ID is at Offset where the incr file is at byte
+// Mark says that the replication stream of ID is at Offset where the incr file is at byte
 // Pos.
 type Mark struct {
 	Pos, Offset int64
@@ -126,7 +126,7 @@ type HistoryWriter struct {
 }
 
 // BeginHistory replaces the history file. The incr file that ident describes has pos bytes, and
-// ends where the history called id is at offset. nonce is a number that was never used before.
+// ends where the stream of the replication ID id is at offset. nonce is a number that was never used before.
 func (d *Dir) BeginHistory(nonce uint64, ident Identity, pos int64, id string, offset int64) (*HistoryWriter, error) {
 	f, err := d.FS.Create(d.Path(d.HistoryName()))
 	if err != nil {
@@ -198,7 +198,7 @@ func (h *HistoryWriter) Last() Mark { return h.last }
 func (h *HistoryWriter) Marks() int { return h.count }
 
 // Mark records that at the present end of the incr file, which is the end of a command, the
-// replication stream of the history called id is at offset.
+// replication stream of the replication ID id is at offset.
 func (h *HistoryWriter) Mark(id string, offset int64) error {
 	if h.count == 0 || h.last.Pos != h.pos {
 		h.count++
@@ -403,7 +403,7 @@ func parseHistory(data []byte) (r historyRecords, ok bool) {
 	return r, true
 }
 
-// lastData returns the file that the log ends with: the last incr file that is not empty, or the
+// lastData returns the file that the AOF ends with: the last incr file that is not empty, or the
 // empty incr file called name if it comes later.
 func (d *Dir) lastData(m *Manifest, name string) (file string, size int64, err error) {
 	for i := len(m.Incr) - 1; i >= 0; i-- {

@@ -11,7 +11,7 @@ import (
 	"kvorum/base/vfs/errfs"
 )
 
-// historyWorld is a log for which the test knows the stream offset of every byte.
+// historyWorld is an AOF for which the test knows the stream offset of every byte.
 type historyWorld struct {
 	t      *testing.T
 	rnd    *rand.Rand
@@ -70,10 +70,10 @@ func (w *historyWorld) begin(name string) {
 	w.must(err)
 }
 
-// step does one random operation of a log writer.
+// step does one random operation of an AOF writer.
 func (w *historyWorld) step() {
 	switch w.rnd.IntN(12) {
-	case 0: // the stream moves on by bytes that are not in the log
+	case 0: // the stream moves on by bytes that are not in the AOF
 		w.offset += 1 + w.rnd.Int64N(20)
 		w.must(w.h.Mark(w.id, w.offset))
 		w.truth[len(w.truth)-1] = w.offset
@@ -105,7 +105,7 @@ func (w *historyWorld) step() {
 	}
 }
 
-// claimed returns the stream offset that the files on a disk claim for the end of the log; ok is
+// claimed returns the stream offset that the files on a disk claim for the end of the AOF; ok is
 // false if they claim none.
 func (w *historyWorld) claimed(disk vfs.FS) (offset int64, id string, size int64, ok bool) {
 	w.t.Helper()
@@ -128,7 +128,7 @@ func (w *historyWorld) claimed(disk vfs.FS) (offset int64, id string, size int64
 }
 
 // TestHistoryOutlivesKill: if the files are read between two operations of the writer, as after
-// kill -9, they tell exactly where in the stream the log ends.
+// kill -9, they tell exactly where in the stream the AOF ends.
 func TestHistoryOutlivesKill(t *testing.T) {
 	for seed := range uint64(50) {
 		w := newHistoryWorld(t, seed)
@@ -170,7 +170,7 @@ func TestHistoryClaimsNothingWrong(t *testing.T) {
 		if size < int64(len(w.truth)-1) {
 			torn++
 		}
-		// At the end of the file the stream may have moved on by bytes that are not in the log.
+		// At the end of the file the stream may have moved on by bytes that are not in the AOF.
 		if offset > w.truth[size] || size > 0 && offset <= w.truth[size-1] && offset != w.truth[size] {
 			t.Fatalf("seed %d: %d bytes are said to be at %d, not %d", seed, size, offset, w.truth[size])
 		}
@@ -180,8 +180,8 @@ func TestHistoryClaimsNothingWrong(t *testing.T) {
 	}
 }
 
-// TestHistoryIsOfThisAOF: a log that another server has appended to, or that has replaced the old
-// one, has no known history.
+// TestHistoryIsOfThisAOF: an AOF that another server has appended to, or that has replaced the old
+// one, has no known replication ID.
 func TestHistoryIsOfThisAOF(t *testing.T) {
 	w := newHistoryWorld(t, 1)
 	name := w.m.Incr[0].Name

@@ -11,7 +11,7 @@ import (
 	"kvorum/base/quote"
 )
 
-// Type says what a file of the log is for. Its value is the letter in the manifest.
+// Type says what a file of the AOF is for. Its value is the letter in the manifest.
 type Type byte
 
 // The types of files.
@@ -28,7 +28,7 @@ const (
 	rdbSuffix      = ".rdb"
 	aofSuffix      = ".aof"
 	manifestSuffix = ".manifest"
-	// LockSuffix ends the name of the lock file of a log.
+	// LockSuffix ends the name of the lock file of an AOF.
 	LockSuffix = ".lock"
 	tempPrefix = "temp-"
 )
@@ -38,13 +38,13 @@ const lineMax = 1024
 
 // File is a line of a manifest.
 type File struct {
-	Name string // without a folder
+	Name string // without a directory
 	Seq  int64
 	Type Type
 	Seal Seal // only of a base file
 }
 
-// Manifest is the list of the files of a log. The zero value describes a log that does not exist.
+// Manifest is the list of the files of an AOF. The zero value describes an AOF that does not exist.
 type Manifest struct {
 	Base    *File
 	History []File // the newest first, as Redis lists them
@@ -238,7 +238,7 @@ func needsQuotes(name string) bool {
 }
 
 // NumberAfter makes the next files of m get larger numbers than the files of old, which is an
-// earlier state of the same log. A name that a backup may contain is so never used for other data.
+// earlier state of the same AOF. A name that a backup may contain is so never used for other data.
 func (m *Manifest) NumberAfter(old *Manifest) {
 	m.baseSeq, m.incrSeq = max(m.baseSeq, old.baseSeq), max(m.incrSeq, old.incrSeq)
 }
@@ -254,7 +254,7 @@ func (m *Manifest) Clone() *Manifest {
 	return &c
 }
 
-// Empty reports whether the log has no file to load.
+// Empty reports whether the AOF has no file to load.
 func (m *Manifest) Empty() bool { return m.Base == nil && len(m.Incr) == 0 }
 
 // Files returns the files to load, in their order.

@@ -103,7 +103,7 @@ func FuzzManifest(f *testing.F) {
 	})
 }
 
-// redis-server, started without a log, can number the next log from 1 again while files with the
+// redis-server, started without an AOF, can number the next AOF from 1 again while files with the
 // old numbers are still listed as history. A file that is in use must not be removed.
 func TestSweepKeepsWhatIsInUse(t *testing.T) {
 	d := Dir{FS: vfs.NewMem(), Name: "log", Filename: "x"}

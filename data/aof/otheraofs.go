@@ -5,15 +5,15 @@ import (
 	"strings"
 )
 
-// Logs that a server does not load, because its configuration names another one.
+// AOFs that a server does not load, because its configuration names another one.
 
-// Other is a log with at least one file.
+// Other is an AOF with at least one file.
 type Other struct {
 	Dir
 	Changed int64 // Unix time in seconds at which its newest file was changed
 }
 
-// Others returns the logs beside d: those in its folder, and in the other folders of Root. What cannot be read is left
+// Others returns the AOFs beside d: those in its directory, and in the other directories of Root. What cannot be read is left
 // out.
 func (d *Dir) Others() (list []Other) {
 	dirs, _ := d.FS.List(d.Root) // an error leaves the list empty
@@ -44,7 +44,7 @@ func (d *Dir) Others() (list []Other) {
 }
 
 // Orphan returns the name of an incr file with data that m does not name, "" if there is none. The manifest was lost
-// then: a crash while a log begins leaves no such file.
+// then: a crash while an AOF begins leaves no such file.
 func (d *Dir) Orphan(m *Manifest) string {
 	names, _ := d.FS.List(d.Path("")) // an error leaves the list empty
 	for _, name := range names {

@@ -5,15 +5,15 @@ import (
 	"strconv"
 )
 
-// A member of a group with min-sync-replicas must know after any crash how much of which replication history its AOF has,
+// A member of a group with min-sync-replicas must know after any crash how much of which replication stream its AOF has,
 // because elections compare that. The history file cannot tell: it is a second file, and a power loss may leave it older than
 // the AOF. So a member also writes its position into the incr file, where one fsync covers it together with the data. The lines
 // are annotations, which every server that reads a multi-part AOF skips:
 //
-//	#REPL:<id>:<offset>   the data are this state of this history, and the following commands are its stream
+//	#REPL:<id>:<offset>   the data are this state of this replication ID, and the following commands are its stream
 //	#REPL:local           the following commands are in no stream, and leave the position as it is
 //	#REPL:end             the position holds unless commands follow: nothing is known about those
-//	#REPL:void            the data are no known state of any history
+//	#REPL:void            the data are no known state of any replication ID
 //
 // The end of a file counts as "end".
 
@@ -28,7 +28,7 @@ const (
 	PositionVoid
 )
 
-// Position is an annotation about the replication history of the data.
+// Position is an annotation about the replication ID and offset of the data.
 type Position struct {
 	Kind   PositionKind
 	ID     string // with PositionAt: replication ID

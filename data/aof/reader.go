@@ -27,7 +27,7 @@ var timestampMark = []byte("#TS:")
 // readSize is the size of a Reader's buffer, in bytes; the buffer grows for longer commands.
 const readSize = 1 << 20
 
-// Reader reads the commands of a log file. It accepts only the form of the Redis protocol in which
+// Reader reads the commands of an AOF file. It accepts only the form of the Redis protocol in which
 // servers write commands. Between commands there may be annotation lines, which begin with '#'.
 type Reader struct {
 	r    io.Reader

@@ -75,7 +75,7 @@ func TestReaderTakesLongCommands(t *testing.T) {
 	}
 }
 
-// Each transaction of a log is read once more, from memory: that must not need a buffer of its own.
+// Each transaction of an AOF is read once more, from memory: that must not need a buffer of its own.
 func TestResetReaderAllocatesNothing(t *testing.T) {
 	var r Reader
 	b := []byte(twoCommands)

@@ -7,7 +7,7 @@ import (
 	"kvorum/base/vfs"
 )
 
-// sealedAOF writes a log with a base file of commands and three incr files, and reads its manifest back.
+// sealedAOF writes an AOF with a base file of commands and three incr files, and reads its manifest back.
 func sealedAOF(t *testing.T) (*Dir, *Manifest) {
 	must := func(err error) {
 		t.Helper()

@@ -46,7 +46,7 @@ func (ks *Keyspace) noteForeignValue(k Key, h mem.Handle) {
 	}
 }
 
-// withForeignGroups returns a group, its guests, their guests and so on. The keys of these groups lead to all values in their arenas.
+// withForeignGroups returns a group, its foreignGroups, theirs and so on. The keys of these groups lead to all values in their arenas.
 func (ks *Keyspace) withForeignGroups(group int) (all groupSet) {
 	for todo := groupSet(1) << group; todo != 0; todo &^= all {
 		i := todo.first()
@@ -57,7 +57,7 @@ func (ks *Keyspace) withForeignGroups(group int) (all groupSet) {
 }
 
 // compactor is the position of the pass that moves records out of sparse spans. One pass covers one
-// group and its guests: their sparse spans are marked, their shards' tables are walked in every database, and each
+// group and its foreign groups: their sparse spans are marked, their shards' tables are walked in every database, and each
 // record found in a marked span moves. A record is referenced from one slot, so a move is a copy
 // and a rewritten slot. The blocks of a record's value move with it. A large value moves in parts,
 // and the shard is unlocked in between: if records of its bucket come or go meanwhile, a value may
@@ -129,7 +129,7 @@ func (ks *Keyspace) compactBegin(minBytes int, aim compactAim) bool {
 		if !markSparse(ks.groups[c.origin].arena, count, minBytes, aim) {
 			continue
 		}
-		// The tables of the guests are walked anyway, so the pass serves their arenas too.
+		// The tables of the foreign groups are walked anyway, so the pass serves their arenas too.
 		for s := groups &^ (1 << c.origin); s != 0; s = s.rest() {
 			markSparse(ks.groups[s.first()].arena, count, minBytes, aim)
 		}

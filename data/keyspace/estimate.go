@@ -61,7 +61,7 @@ func (est *Estimate) Collect(ks *Keyspace, shard int) (more bool) {
 	return est.keys < estimateKeys && est.bytes < estimateBytes
 }
 
-// peek calls fn for the records of the first buckets of a shard, until it has seen at least want records. Unlike Gather, it
+// peek calls fn for the records of the first buckets of a shard, until it has seen at least want records. Unlike Collect, it
 // leaves the marks of eviction alone.
 func (db *DB) peek(shard, want int, d *Draw, fn func(mem.Handle)) {
 	for i := shard; i < len(db.tables); i += ShardCount {

@@ -163,7 +163,7 @@ func (d *Draw) fetch(t *table.Table, i int) {
 	d.prefetch()
 }
 
-// SampleTimers is wheel.Sample for the expiry tickets of group i. It takes none if the group has more than timersMax.
+// SampleTimers is wheel.Sample for the expiry timers of group i. It takes none if the group has more than timersMax.
 func (db *DB) SampleTimers(i, timersMax int, r uint32, dst []wheel.Timer) int {
 	g := &db.groups[i]
 	g.mu.Lock()
@@ -174,7 +174,7 @@ func (db *DB) SampleTimers(i, timersMax int, r uint32, dst []wheel.Timer) int {
 	return g.wheel.Sample(r, dst)
 }
 
-// FindVolatile returns the entry of a key with a TTL that matches a ticket, if there is one. The caller holds the lock of TimerShard.
+// FindVolatile returns the entry of a key with a TTL that matches a timer, if there is one. The caller holds the lock of TimerShard.
 func (db *DB) FindVolatile(t wheel.Timer) Entry {
 	for l, more := db.lookupTimer(t), true; more; more = l.next() {
 		for p := tableIn(db.tables, l.hash).Probe(l.hash); p.Next(); {
@@ -222,10 +222,10 @@ func (db *DB) TableBytes(first, count int) (n int64) {
 	return n
 }
 
-// timerBytes is the size of a ticket.
+// timerBytes is the size of a timer.
 const timerBytes = 8
 
-// TimerBytes returns the memory of the database's expiry tickets, without the free places in the
+// TimerBytes returns the memory of the database's expiry timers, without the free places in the
 // wheels' blocks.
 func (db *DB) TimerBytes() int64 { return timerBytes * db.Timers() }
 

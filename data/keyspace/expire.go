@@ -9,13 +9,13 @@ import (
 // TickMs is the length of a tick of the expiry wheels in milliseconds.
 const TickMs = 64
 
-// A ticket carries 39 bits of its key's hash, enough to find the bucket and the tag of the key. No
-// ticket ever points to memory, so a key may move or go without anybody looking for its ticket.
+// A timer carries 39 bits of its key's hash, enough to find the bucket and the tag of the key. No
+// timer ever points to memory, so a key may move or go without anybody looking for its timer.
 //
 //	| generation 1 | tag 8 | shard 10 | bucket 21 |                       one table for each shard
 //	| generation 1 | tag 8 | shard 10 | rest of the slot 4 | bucket 17 |  one table for each slot
 //
-// A record knows its valid ticket by a stamp: the ticket's generation (staletimers.go) and the low bits of its tick.
+// A record knows its valid timer by a stamp: the timer's generation (staletimers.go) and the low bits of its tick.
 //
 //	| generation 1 | tick 7 |
 const (
@@ -31,7 +31,7 @@ const (
 	slotRestShift   = shardShift + timerShard
 )
 
-// pinnedTicks is how many ticks later a ticket fires again whose key is pinned when it is due.
+// pinnedTicks is how many ticks later a timer fires again whose key is pinned when it expires.
 const pinnedTicks = 2
 
 // timerHash packs the parts of a hash that a lookup needs into 39 bits.
@@ -54,27 +54,27 @@ func unpackHash(t uint64) uint64 {
 		t&(1<<timerBucket-1)
 }
 
-// keyBits returns what timerHash returned for the key of a ticket.
+// keyBits returns what timerHash returned for the key of a timer.
 func keyBits(t wheel.Timer) uint64 { return t.Hash() & (1<<generationShift - 1) }
 
-// generationOf returns the generation of a ticket, 0 or 1.
+// generationOf returns the generation of a timer, 0 or 1.
 func generationOf(t wheel.Timer) uint64 { return t.Hash() >> generationShift }
 
-// stamp returns what a record stores of its valid ticket.
+// stamp returns what a record stores of its valid timer.
 func stamp(generation, tick uint64) uint8 {
 	return uint8(generation<<stampTickBits | tick&(1<<stampTickBits-1))
 }
 
-// stampHasTick reports whether a stamp is that of the ticket t, or of a successor that the sweep has made for the same tick.
+// stampHasTick reports whether a stamp is that of the timer t, or of a successor that the sweep has made for the same tick.
 func stampHasTick(have uint8, t wheel.Timer) bool {
 	return stamp(0, uint64(have)) == stamp(0, t.Tick())
 }
 
-// timerLookup goes through the hashes by which the record of a ticket can be found. There is more
-// than one only in tables so large that a ticket does not name the bucket.
+// timerLookup goes through the hashes by which the record of a timer can be found. There is more
+// than one only in tables so large that a timer does not name the bucket.
 type timerLookup struct {
 	hash   uint64
-	bucket uint // number of low bits of the hash that the ticket has
+	bucket uint // number of low bits of the hash that the timer has
 	end    uint64
 }
 
@@ -94,11 +94,11 @@ func (l *timerLookup) next() bool {
 	return l.hash < l.end
 }
 
-// tickOf returns the first tick at which a key with this due time has expired.
+// tickOf returns the first tick at which a key with this expiry time has expired.
 func tickOf(expiryMs int64) uint64 { return uint64(expiryMs)/TickMs + 1 }
 
-// setExpiry gives the record h a TTL. The record has an expiry field. A ticket is added unless the
-// record has one that fires early enough: such a ticket is renewed when it fires (refreshing a TTL
+// setExpiry gives the record h a TTL. The record has an expiry field. A timer is added unless the
+// record has one that fires early enough: such a timer is renewed when it fires (refreshing a TTL
 // costs no memory).
 func (db *DB) setExpiry(k Key, h mem.Handle, expiry int64) {
 	expiry = min(expiry, object.ExpiryMax)
@@ -113,8 +113,8 @@ func (db *DB) setExpiry(k Key, h mem.Handle, expiry int64) {
 	db.addTimer(k, h, KeyExpired, expiry, tickOf(expiry))
 }
 
-// addTimer gives the record h of key k a new valid ticket that fires at tick: for the key, or for its fields. It stores due as
-// their due time.
+// addTimer gives the record h of key k a new valid timer that fires at tick: for the key, or for its fields. It stores expiry as
+// their expiry time.
 func (db *DB) addTimer(k Key, h mem.Handle, what Expired, expiry int64, tick uint64) {
 	shard := ShardOf(k.Hash)
 	g := &db.groups[shard&groupMask]
@@ -131,7 +131,7 @@ func (db *DB) addTimer(k Key, h mem.Handle, what Expired, expiry int64, tick uin
 	g.mu.Unlock()
 }
 
-// setTimer stores the due time of a key or of its fields, and the stamp of their valid ticket.
+// setTimer stores the expiry time of a key or of its fields, and the stamp of their valid timer.
 func setTimer(h mem.Handle, what Expired, expiry int64, stamp uint8) {
 	if what == KeyExpired {
 		object.SetExpiry(h, expiry, stamp, true)
@@ -141,7 +141,7 @@ func setTimer(h mem.Handle, what Expired, expiry int64, stamp uint8) {
 }
 
 // applyTTL gives the record h, whose value was just overwritten, the TTL that ttl asks for. If ttl
-// is a due time, the record has an expiry field.
+// is an expiry time, the record has an expiry field.
 func (db *DB) applyTTL(k Key, h mem.Handle, ttl TTL) {
 	switch {
 	case ttl >= 0:
@@ -151,7 +151,7 @@ func (db *DB) applyTTL(k Key, h mem.Handle, ttl TTL) {
 	}
 }
 
-// dropTTL removes the TTL of the record h. The ticket stays in the wheel, and h remembers it until it fires or is swept.
+// dropTTL removes the TTL of the record h. The timer stays in the wheel, and h remembers it until it fires or is swept.
 func (db *DB) dropTTL(k Key, h mem.Handle) {
 	d := object.Load(h)
 	if d&object.FlagVolatile == 0 {
@@ -161,7 +161,7 @@ func (db *DB) dropTTL(k Key, h mem.Handle) {
 	db.groups[ShardOf(k.Hash)&groupMask].volatile.Add(-1)
 }
 
-// SetExpire gives the key of e a due time in Unix milliseconds, at most object.ExpiryMax, and returns
+// SetExpire gives the key of e an expiry time in Unix milliseconds, at most object.ExpiryMax, and returns
 // the key's new entry.
 func (db *DB) SetExpire(k Key, e Entry, expiry int64) Entry {
 	e = e.Stored()
@@ -193,9 +193,9 @@ func (db *DB) Persist(k Key, e Entry) bool {
 // AdvanceClock tells the keyspace the present time, at which new wheels start.
 func (ks *Keyspace) AdvanceClock(nowMs int64) { ks.tick.Store(uint64(nowMs) / TickMs) }
 
-// TakeExpired takes tickets that are due at nowMs out of the wheel of one group (0 .. GroupCount-1) of the
+// TakeExpired takes timers that are due at nowMs out of the wheel of one group (0 .. GroupCount-1) of the
 // database, at most len(dst). It returns their number, and for how many milliseconds the oldest
-// ticket of the wheel has been due. Each ticket must be handed to Fire.
+// timer of the wheel has been due. Each timer must be handed to Fire.
 func (db *DB) TakeExpired(i int, nowMs int64, dst []wheel.Timer) (n int, lagMs int64) {
 	g := &db.groups[i]
 	g.mu.Lock()
@@ -208,7 +208,7 @@ func (db *DB) TakeExpired(i int, nowMs int64, dst []wheel.Timer) (n int, lagMs i
 	return n, lagMs
 }
 
-// ExpiryRest returns for how many milliseconds from nowMs on nothing becomes due in the database, if no due time is
+// ExpiryRest returns for how many milliseconds from nowMs on nothing expires in the database, if no expiry time is
 // set meanwhile: at most limitMs, and 0 if its wheels have work to do. Cost: a lock for each group.
 func (db *DB) ExpiryRest(nowMs, limitMs int64) int64 {
 	now := uint64(nowMs) / TickMs
@@ -223,16 +223,16 @@ func (db *DB) ExpiryRest(nowMs, limitMs int64) int64 {
 	return limitMs
 }
 
-// TimerShard returns the shard whose lock Fire needs for a ticket.
+// TimerShard returns the shard whose lock Fire needs for a timer.
 func TimerShard(t wheel.Timer) int { return ShardOf(unpackHash(keyBits(t))) }
 
-// TimerHash returns the part of the key's hash that a ticket carries: enough for Hint.
+// TimerHash returns the part of the key's hash that a timer carries: enough for Hint.
 func TimerHash(t wheel.Timer) uint64 { return unpackHash(keyBits(t)) }
 
-// Fire looks up the key of a due ticket and says what is due at nowMs. After KeyExpired the caller
-// deletes the key. After FieldsExpired it removes fields that are due from the key's hash, and calls
+// Fire looks up the key of a due timer and says what has expired at nowMs. After KeyExpired the caller
+// deletes the key. After FieldsExpired it removes fields that have expired from the key's hash, and calls
 // RescheduleFields unless no field is left. After NothingExpired there is nothing to do: Fire has
-// renewed the ticket if the key still needs one.
+// renewed the timer if the key still needs one.
 func (db *DB) Fire(t wheel.Timer, nowMs int64) (e Entry, k Key, expired Expired) {
 	for l, more := db.lookupTimer(t), true; more; more = l.next() {
 		for p := tableIn(db.tables, l.hash).Probe(l.hash); p.Next(); {
@@ -259,18 +259,18 @@ func (db *DB) Fire(t wheel.Timer, nowMs int64) (e Entry, k Key, expired Expired)
 	return Entry{}, Key{}, NothingExpired
 }
 
-// Expired says what Fire found to be due.
+// Expired says what Fire found to have expired.
 type Expired uint8
 
-// What can be due.
+// What can expire.
 const (
 	NothingExpired Expired = iota
 	KeyExpired
 	FieldsExpired
 )
 
-// countsOn reports whether the record h needs the ticket t for its key (ofKey), or for the fields
-// of its hash (ofFields). The ticket of another key may look the same.
+// countsOn reports whether the record h needs the timer t for its key (ofKey), or for the fields
+// of its hash (ofFields). The timer of another key may look the same.
 func countsOn(h mem.Handle, t wheel.Timer) (ofKey, ofFields bool) {
 	d, want := object.Load(h), stamp(generationOf(t), t.Tick())
 	ofKey = d&object.FlagExpiry != 0 && object.TimerStamp(h) == want
@@ -281,11 +281,11 @@ func countsOn(h mem.Handle, t wheel.Timer) (ofKey, ofFields bool) {
 	return ofKey, ofFields
 }
 
-// fireKey reports whether the key of the record h has expired. If it has not, its ticket, which is
+// fireKey reports whether the key of the record h has expired. If it has not, its timer, which is
 // out of the wheel, is renewed or forgotten.
 func (db *DB) fireKey(k Key, h mem.Handle, nowMs int64) bool {
 	if object.Load(h)&object.FlagVolatile == 0 {
-		object.SetExpiry(h, 0, 0, false) // the record has no ticket any more
+		object.SetExpiry(h, 0, 0, false) // the record has no timer any more
 		return false
 	}
 	expiry := object.Expiry(h)
@@ -300,7 +300,7 @@ func (db *DB) fireKey(k Key, h mem.Handle, nowMs int64) bool {
 	return false
 }
 
-// Timers returns the number of tickets of the database, including stale ones that Sweep has not
+// Timers returns the number of timers of the database, including stale ones that Sweep has not
 // yet removed.
 func (db *DB) Timers() int64 {
 	n := int64(0)

@@ -7,15 +7,15 @@ import (
 	"kvorum/data/object"
 )
 
-// A hash with TTLs on fields has a second ticket beside its key's, in the same wheel. This field
-// ticket is due when the next field is, and names the key only; the hash knows which fields are
-// due. When the field that the ticket was made for loses its TTL, or gets a later one, the ticket
+// A hash with TTLs on fields has a second timer beside its key's, in the same wheel. This field
+// timer is due when the next field expires, and names the key only; the hash knows which fields have
+// expired. When the field that the timer was made for loses its TTL, or gets a later one, the timer
 // stays, as with keys, and is renewed or dropped when it fires: a session whose field is refreshed
 // at each request costs no memory.
 //
-// A stream has such a ticket while it remembers requests of idempotent producers.
+// A stream has such a timer while it remembers requests of idempotent producers.
 
-// ScheduleFields makes sure that a hash has a ticket for the time when its next field is due. rec
+// ScheduleFields makes sure that a hash has a timer for the time when its next field expires. rec
 // is the record of key k, of any type. The caller has given fields a TTL, or stored rec. For a stream
 // it includes CountStream.
 func (db *DB) ScheduleFields(k Key, rec mem.Handle) {
@@ -37,7 +37,7 @@ func (db *DB) ScheduleFields(k Key, rec mem.Handle) {
 	db.addTimer(k, rec, FieldsExpired, expiry, tickOf(expiry))
 }
 
-// RescheduleFields is ScheduleFields for a hash whose field ticket has fired.
+// RescheduleFields is ScheduleFields for a hash whose field timer has fired.
 func (db *DB) RescheduleFields(k Key, rec mem.Handle) {
 	if expiry := object.NextFieldExpiry(rec); expiry >= 0 {
 		db.addTimer(k, rec, FieldsExpired, expiry, tickOf(expiry))
@@ -48,7 +48,7 @@ func (db *DB) RescheduleFields(k Key, rec mem.Handle) {
 }
 
 // FieldsPersisted is called when a command has taken TTLs of fields away: a hash without any no longer counts as timed, so
-// that files without TTLs can be read by older servers. The ticket of the hash stays in the wheel and fires for nothing.
+// that files without TTLs can be read by older servers. The timer of the hash stays in the wheel and fires for nothing.
 func (db *DB) FieldsPersisted(k Key, rec mem.Handle) {
 	if object.NextFieldExpiry(rec) < 0 {
 		db.groups[ShardOf(k.Hash)&groupMask].forgetFields(rec)
@@ -56,7 +56,7 @@ func (db *DB) FieldsPersisted(k Key, rec mem.Handle) {
 	}
 }
 
-// fireFields reports whether fields of the hash of record h are due. If none is, the field ticket,
+// fireFields reports whether fields of the hash of record h have expired. If none has, the field timer,
 // which is out of the wheel, is renewed or forgotten.
 func (db *DB) fireFields(k Key, h mem.Handle, nowMs int64) bool {
 	expiry := object.NextFieldExpiry(h)
@@ -71,7 +71,7 @@ func (db *DB) fireFields(k Key, h mem.Handle, nowMs int64) bool {
 	return false
 }
 
-// forget takes a Ticketed record that leaves the database out of the counts.
+// forget takes a record with HasFieldTimer that leaves the database out of the counts.
 func (g *dbGroup) forget(rec mem.Handle) {
 	g.forgetFields(rec)
 	if object.Load(rec).Type() == object.Stream {
@@ -110,7 +110,7 @@ func (db *DB) NewerStreams() int64 {
 	return n
 }
 
-// forgetFields takes a record that has no field ticket any more out of the count of these.
+// forgetFields takes a record that has no field timer any more out of the count of these.
 func (g *dbGroup) forgetFields(rec mem.Handle) {
 	if expiry, _ := object.FieldTimer(rec); expiry != 0 {
 		g.countTimer(rec, -1)
@@ -125,10 +125,10 @@ func (g *dbGroup) countTimer(rec mem.Handle, change int64) {
 	count.Add(change)
 }
 
-// timers returns the number of records with a field ticket.
+// timers returns the number of records with a field timer.
 func (g *dbGroup) timers() int64 { return g.timed.Load() + g.streams.Load() }
 
-// HasFieldTimers reports whether any hash or stream has a field ticket.
+// HasFieldTimers reports whether any hash or stream has a field timer.
 func (db *DB) HasFieldTimers() bool {
 	for i := range db.groups {
 		if db.groups[i].timers() > 0 {
@@ -138,7 +138,7 @@ func (db *DB) HasFieldTimers() bool {
 	return false
 }
 
-// TimedLen returns the number of hashes with a field ticket: one of their fields has a TTL, or had
+// TimedLen returns the number of hashes with a field timer: one of their fields has a TTL, or had
 // one until lately.
 func (db *DB) TimedLen() int64 {
 	n := int64(0)
@@ -148,8 +148,8 @@ func (db *DB) TimedLen() int64 {
 	return n
 }
 
-// checkFields checks that the field ticket of a hash is due no later than the next field, and
-// returns 1 if the hash has such a ticket.
+// checkFields checks that the field timer of a hash is due no later than the next field expires, and
+// returns 1 if the hash has such a timer.
 func checkFields(h mem.Handle) (timed int64, err error) {
 	if !object.Load(h).HasFieldTimer() {
 		return 0, nil

@@ -103,7 +103,7 @@ func TestCompactionMovesTimedHashes(t *testing.T) {
 }
 
 // TestRefreshedFieldsNeedNoTimers: a session whose field is set and gets a TTL at
-// each request keeps one ticket, and so does one whose field expires ever later.
+// each request keeps one timer, and so does one whose field expires ever later.
 func TestRefreshedFieldsNeedNoTimers(t *testing.T) {
 	ks := New(1)
 	defer ks.Close()
@@ -120,7 +120,7 @@ func TestRefreshedFieldsNeedNoTimers(t *testing.T) {
 		}
 	}
 	if n := db.Timers(); n != 1 {
-		t.Errorf("%d tickets", n)
+		t.Errorf("%d timers", n)
 	}
 	if n := db.TimedLen(); n != 1 {
 		t.Errorf("%d timed hashes", n)
@@ -134,7 +134,7 @@ func TestRefreshedFieldsNeedNoTimers(t *testing.T) {
 	}
 }
 
-// TestSweepSparesFieldTimers: tickets of hashes that are gone are dropped, and a ticket that
+// TestSweepSparesFieldTimers: timers of hashes that are gone are dropped, and a timer that
 // fields need is kept and fires.
 func TestSweepSparesFieldTimers(t *testing.T) {
 	const keys = 2000
@@ -160,7 +160,7 @@ func TestSweepSparesFieldTimers(t *testing.T) {
 		}
 	}
 	if n := db.Timers(); n < keys/10 || n > 2*keys/10+GroupCount {
-		t.Errorf("%d tickets, %d hashes", n, db.TimedLen())
+		t.Errorf("%d timers, %d hashes", n, db.TimedLen())
 	}
 	fired := 0
 	db.fireAll(2_000_000, func(k Key, e Entry, expired Expired) {
@@ -177,7 +177,7 @@ func TestSweepSparesFieldTimers(t *testing.T) {
 	}
 }
 
-// fireAll fires all tickets that are due.
+// fireAll fires all timers that are due.
 func (db *DB) fireAll(nowMs int64, fn func(Key, Entry, Expired)) {
 	var timers [32]wheel.Timer
 	for g := range GroupCount {

@@ -11,13 +11,13 @@
 // i modulo ShardCount, and the keys of a slot are found without looking at others.
 //
 // Shards are dealt to groups. A group owns the arena that its shards' records
-// live in, and, per database, the wheel with the tickets of its volatile keys.
+// live in, and, per database, the wheel with the timers of its volatile keys.
 //
 // I1: a record is in the table that the hash of its key names, and nowhere
 // else; its block comes from the arena of that shard's group.
-// I2: every volatile key has at least one ticket in its group's wheel, due not
+// I2: every volatile key has at least one timer in its group's wheel, due not
 // later than the key, and exactly one that its record calls valid; so has every
-// hash with TTLs on fields, for the field that is due next.
+// hash with TTLs on fields, for the field that expires next.
 // I3: the counters of keys and volatile keys of a group are exact whenever none
 // of its shards is locked.
 // I4: byte views and Entries are valid until the shard is unlocked, or until the next write to the
@@ -77,9 +77,9 @@ type dbGroup struct {
 	wheel    *wheel.Wheel // guarded by mu; nil before the first TTL
 	keys     atomic.Int64
 	volatile atomic.Int64
-	timed    atomic.Int64 // hashes with a ticket for their fields
+	timed    atomic.Int64 // hashes with a timer for their fields
 	newer    atomic.Int64 // streams for which object.NewerStream is true
-	streams  atomic.Int64 // streams with a field ticket
+	streams  atomic.Int64 // streams with a field timer
 	_        [cacheLine - 56]byte
 }
 
@@ -298,7 +298,7 @@ func (e Entry) Type() object.Type { return object.Load(e.Rec).Type() }
 // Expiry returns when the key expires in Unix milliseconds, -1 without TTL.
 func (e Entry) Expiry() int64 { return object.Expiry(e.Rec) }
 
-// Expired reports whether the key is past its due time.
+// Expired reports whether the key is past its expiry time.
 func (e Entry) Expired(nowMs int64) bool {
 	if object.Load(e.Rec)&object.FlagVolatile == 0 {
 		return false
@@ -457,7 +457,7 @@ func (db *DB) content() *detached {
 	return &detached{tables: db.tables, groups: db.groups, keys: db.Len()}
 }
 
-// used reports whether a database has keys, or wheels for tickets.
+// used reports whether a database has keys, or wheels for timers.
 func (db *DB) used() bool {
 	used := db.Len() > 0
 	for i := range db.groups {

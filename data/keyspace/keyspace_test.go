@@ -17,7 +17,7 @@ import (
 )
 
 // What could break: a value, TTL or counter that differs from the model after
-// any mix of writes; a ticket that is lost, so that a key outlives its TTL; a
+// any mix of writes; a timer that is lost, so that a key outlives its TTL; a
 // block that leaks or is freed twice. The model is a map per database; MemCheck
 // compares memory both ways.
 
@@ -288,7 +288,7 @@ func testRandomOperationsEqualModel(t *testing.T) {
 	}
 }
 
-// TestTimersStayFew repeats the patterns that leave tickets behind.
+// TestTimersStayFew repeats the patterns that leave timers behind.
 func TestTimersStayFew(t *testing.T) {
 	need.Long(t)
 	inBothForms(t, testTimersStayFew)
@@ -310,7 +310,7 @@ func testTimersStayFew(t *testing.T) {
 		},
 	}
 	changes := 300_000
-	if testing.Short() { // still more changes than there may be tickets
+	if testing.Short() { // still more changes than there may be timers
 		changes = 100_000
 	}
 	for name, fn := range patterns {
@@ -325,7 +325,7 @@ func testTimersStayFew(t *testing.T) {
 			w.pass(1)
 			w.check()
 			if n := w.ks.DB(0).Timers(); n > GroupCount*(staleMin+200) {
-				t.Errorf("%d tickets for 50 keys", n)
+				t.Errorf("%d timers for 50 keys", n)
 			}
 		})
 	}
@@ -373,7 +373,7 @@ func testWatchersLearnOfEveryChange(t *testing.T) {
 	}
 }
 
-// TestExpiryTellsWatchers: the key that a ticket leads to lies in the record that is about to be
+// TestExpiryTellsWatchers: the key that a timer leads to lies in the record that is about to be
 // freed, and watchers are found by it.
 func TestExpiryTellsWatchers(t *testing.T) {
 	ks := New(1)

@@ -3,7 +3,7 @@ package keyspace
 import "slices"
 
 // A command that waits for another server needs its pinned keys only when the answer has come. It lends them meanwhile:
-// whoever runs alone, such as FLUSHALL, does not wait for the other server, and may change the keys. Others wait as for
+// whoever runs exclusively, such as FLUSHALL, does not wait for the other server, and may change the keys. Others wait as for
 // any pin.
 //
 //	MIGRATE   ── Lend ──► waits for the other server ... ── TakeBack ──► have the keys changed? ──► deletes them
@@ -14,7 +14,7 @@ type Loan struct {
 	DB   *DB
 	Keys []Key
 
-	watcher Watcher // watches the keys since somebody has run alone
+	watcher Watcher // watches the keys since somebody has run exclusively
 }
 
 // Busy reports whether any command has pinned keys and has not lent them. Safe from any goroutine.
@@ -43,7 +43,7 @@ func (ps *Pins) TakeBack(l *Loan) (changed bool) {
 	return changed
 }
 
-// WatchLoans is called by whoever runs alone, before the first change: the commands that have lent keys will know what has
+// WatchLoans is called by whoever runs exclusively, before the first change: the commands that have lent keys will know what has
 // happened to them. Unlike for WATCH, the removal of a key that had expired before counts as a change.
 func (ps *Pins) WatchLoans() {
 	const beforeAllExpiry = 0

@@ -6,16 +6,16 @@ import (
 	"kvorum/data/object"
 )
 
-// A key that is deleted or renamed, or gets an earlier TTL, leaves a stale ticket in the wheel. The sweep removes these.
+// A key that is deleted or renamed, or gets an earlier TTL, leaves a stale timer in the wheel. The sweep removes these.
 //
-// Looking up the key does not tell whether a ticket is stale: a key that is recreated with the same deadline gets a ticket that
-// equals its old ones. So the sweep works like a copying collector. Each pass begins a new generation, to which all new tickets belong. It
-// drops every ticket of the other generation, and gives a record that counts on one a new ticket. That changes the record's stamp, so the
-// duplicates find nobody who counts on them. One bit is enough for the generation: a ticket that a pass had to skip is skipped by the
+// Looking up the key does not tell whether a timer is stale: a key that is recreated with the same deadline gets a timer that
+// equals its old ones. So the sweep works like a copying collector. Each pass begins a new generation, to which all new timers belong. It
+// drops every timer of the other generation, and gives a record that counts on one a new timer. That changes the record's stamp, so the
+// duplicates find nobody who counts on them. One bit is enough for the generation: a timer that a pass had to skip is skipped by the
 // next one too, and is dropped by the third.
 //
-// Bound, for each wheel: background slices sweep above sweepFactor tickets for each one that is needed, plus staleMin. Above
-// assistFactor, plus assistMin, whoever adds tickets sweeps too. So the bound holds at any rate of writes, and during a load.
+// Bound, for each wheel: background slices sweep above sweepFactor timers for each one that is needed, plus staleMin. Above
+// assistFactor, plus assistMin, whoever adds timers sweeps too. So the bound holds at any rate of writes, and during a load.
 
 const (
 	sweepFactor = 2
@@ -23,29 +23,29 @@ const (
 
 	assistFactor = 3
 	assistMin    = 256
-	// One in assistEvery new tickets pays, by looking up the keys of assistLookups old ones.
+	// One in assistEvery new timers pays, by looking up the keys of assistLookups old ones.
 	assistEvery   = 8
 	assistLookups = 32
-	// assistPiecesMax bounds the search for so many tickets while most shards are locked, as by a large transaction.
+	// assistPiecesMax bounds the search for so many timers while most shards are locked, as by a large transaction.
 	assistPiecesMax = 32
 
 	// pieceTimers is the budget of a piece of the sweep. The wheel may exceed it by a block.
 	pieceTimers = 64
-	// renewalsMax is the room for the new tickets of a piece. A ticket for whose successor there is no room is skipped.
+	// renewalsMax is the capacity for the new timers of a piece. A timer for whose successor there is no room is skipped.
 	renewalsMax = 3 * pieceTimers
 
 	noShard = -1
 )
 
-// generation returns the generation of new tickets. The caller holds g.mu, and the group has a wheel.
+// generation returns the generation of new timers. The caller holds g.mu, and the group has a wheel.
 func (g *dbGroup) generation() uint64 { return g.wheel.Passes() & 1 }
 
-// hasMoreTimers reports whether the wheel has more than factor tickets for each one that is needed, plus extra.
+// hasMoreTimers reports whether the wheel has more than factor timers for each one that is needed, plus extra.
 func (g *dbGroup) hasMoreTimers(factor, extra int64) bool {
 	return int64(g.wheel.Count()) > factor*(g.volatile.Load()+g.timers())+extra
 }
 
-// needsAssist reports whether the caller, who has just added a ticket, must call assistSweep.
+// needsAssist reports whether the caller, who has just added a timer, must call assistSweep.
 func (g *dbGroup) needsAssist() bool {
 	return g.wheel.Count()%assistEvery == 0 && g.hasMoreTimers(assistFactor, assistMin)
 }
@@ -60,7 +60,7 @@ func (db *DB) assistSweep(g *dbGroup, shard int) {
 	}
 }
 
-// Sweep removes stale tickets of one group of the database, if it has too many. It looks at about budget tickets and reports whether
+// Sweep removes stale timers of one group of the database, if it has too many. It looks at about budget timers and reports whether
 // more is to do.
 func (db *DB) Sweep(i, budget int) (more bool) { return db.SweepBeyond(i, budget, staleMin) }
 
@@ -89,12 +89,12 @@ type timerSweep struct {
 	generation uint64 // of the pass
 	lookups    int
 
-	// renewals are new tickets that wait for the end of the piece, because the wheel must not change during it.
+	// renewals are new timers that wait for the end of the piece, because the wheel must not change during it.
 	renewals [renewalsMax]struct{ tick, hash uint64 }
 	renewed  int
 }
 
-// piece sweeps about budget tickets, and reports whether the pass is done.
+// piece sweeps about budget timers, and reports whether the pass is done.
 func (s *timerSweep) piece(budget int) (done bool) {
 	w := s.group.wheel
 	w.BeginPass()
@@ -107,8 +107,8 @@ func (s *timerSweep) piece(budget int) (done bool) {
 	return done
 }
 
-// keep reports whether a ticket stays in the wheel. The group's lock comes after the shards' in the lock order, so keep must not wait for
-// a shard: it skips a ticket whose shard is locked.
+// keep reports whether a timer stays in the wheel. The group's lock comes after the shards' in the lock order, so keep must not wait for
+// a shard: it skips a timer whose shard is locked.
 func (s *timerSweep) keep(t wheel.Timer) bool {
 	if generationOf(t) == s.generation {
 		return true
@@ -126,8 +126,8 @@ func (s *timerSweep) keep(t wheel.Timer) bool {
 	return !replaced
 }
 
-// replace gives a new ticket to each record that counts on t, and reports whether none counts on it any more. There can be several, since
-// a ticket has only a part of the hash.
+// replace gives a new timer to each record that counts on t, and reports whether none counts on it any more. There can be several, since
+// a timer has only a part of the hash.
 func (s *timerSweep) replace(t wheel.Timer) (replaced bool) {
 	db := s.db
 	s.lookups++
@@ -144,7 +144,7 @@ func (s *timerSweep) replace(t wheel.Timer) (replaced bool) {
 			if expiry := object.Expiry(h); ofKey && expiry >= 0 {
 				s.renew(t, h, KeyExpired, expiry)
 			} else if ofKey {
-				object.SetExpiry(h, 0, 0, false) // the key has lost its TTL, and now its ticket
+				object.SetExpiry(h, 0, 0, false) // the key has lost its TTL, and now its timer
 			}
 			if ofFields {
 				expiry, _ := object.FieldTimer(h)
@@ -155,7 +155,7 @@ func (s *timerSweep) replace(t wheel.Timer) (replaced bool) {
 	return true
 }
 
-// renew gives the record h a new ticket in place of old. Its tick comes from the record, since old may be a stale ticket with the
+// renew gives the record h a new timer in place of old. Its tick comes from the record, since old may be a stale timer with the
 // same stamp and a later tick.
 func (s *timerSweep) renew(old wheel.Timer, h mem.Handle, what Expired, expiry int64) {
 	r := &s.renewals[s.renewed]

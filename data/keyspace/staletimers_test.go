@@ -11,7 +11,7 @@ import (
 
 const (
 	dayMs = 86_400_000
-	// rewrites is several times the number of tickets that rewrittenKeys may have.
+	// rewrites is several times the number of timers that rewrittenKeys may have.
 	rewrites      = 15_000
 	rewrittenKeys = 50
 )
@@ -26,23 +26,23 @@ func (w *world) sweepAll() {
 			}
 		}
 		if g := &db.groups[i]; g.wheel != nil && g.hasMoreTimers(sweepFactor, staleMin) {
-			w.t.Fatalf("group %d keeps %d tickets for %d keys, and would be swept forever", i, g.wheel.Count(), g.keys.Load())
+			w.t.Fatalf("group %d keeps %d timers for %d keys, and would be swept forever", i, g.wheel.Count(), g.keys.Load())
 		}
 	}
 }
 
-// checkAssistBound fails if a wheel of database 0 has much more than the tickets at which writers sweep.
+// checkAssistBound fails if a wheel of database 0 has much more than the timers at which writers sweep.
 func (w *world) checkAssistBound() {
 	w.t.Helper()
 	db := w.ks.DB(0)
 	for i := range db.groups {
 		if g := &db.groups[i]; g.wheel != nil && g.hasMoreTimers(assistFactor, 3*assistMin) {
-			w.t.Fatalf("group %d has %d tickets for %d keys", i, g.wheel.Count(), g.keys.Load())
+			w.t.Fatalf("group %d has %d timers for %d keys", i, g.wheel.Count(), g.keys.Load())
 		}
 	}
 }
 
-// TestWritersBoundTheTimers: the tickets of rewritten keys stay few without any background work, and each key still expires on time.
+// TestWritersBoundTheTimers: the timers of rewritten keys stay few without any background work, and each key still expires on time.
 func TestWritersBoundTheTimers(t *testing.T) { inBothForms(t, testWritersBoundTheTimers) }
 
 func testWritersBoundTheTimers(t *testing.T) {
@@ -83,7 +83,7 @@ func testWritersBoundTheTimers(t *testing.T) {
 	}
 }
 
-// TestFieldTimersStayFewInATransaction: the bound also holds for the tickets of fields, and while the writer has locked all shards.
+// TestFieldTimersStayFewInATransaction: the bound also holds for the timers of fields, and while the writer has locked all shards.
 func TestFieldTimersStayFewInATransaction(t *testing.T) {
 	const keys = 1000 // in most shards
 	w := newWorld(t, 1)
@@ -107,7 +107,7 @@ func TestFieldTimersStayFewInATransaction(t *testing.T) {
 		w.ks.Unlock(i)
 	}
 	if n := db.Timers(); n > 2*(assistFactor*keys+GroupCount*assistMin) {
-		t.Errorf("%d tickets for %d hashes", n, keys)
+		t.Errorf("%d timers for %d hashes", n, keys)
 	}
 	w.sweepAll()
 	db.fireAll(w.now+2*dayMs, func(k Key, e Entry, expired Expired) {
@@ -116,7 +116,7 @@ func TestFieldTimersStayFewInATransaction(t *testing.T) {
 		}
 	})
 	if n := db.Len(); n != 0 {
-		t.Errorf("%d hashes have lost their tickets", n)
+		t.Errorf("%d hashes have lost their timers", n)
 	}
 }
 

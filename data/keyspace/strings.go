@@ -8,7 +8,7 @@ import (
 // TTL says what a write does with the key's expiry.
 type TTL int64
 
-// A TTL is a due time in Unix milliseconds, or one of these.
+// A TTL is an expiry time in Unix milliseconds, or one of these.
 const (
 	NoTTL   TTL = -1 // the key has no TTL afterwards
 	KeepTTL TTL = -2 // the key keeps the one it has
@@ -103,7 +103,7 @@ func (db *DB) replaceString(k Key, e Entry, value []byte, enc object.Encoding, n
 	return h
 }
 
-// copyExpiry copies due time, ticket and volatility of old to h, when old has
+// copyExpiry copies expiry time, timer and volatility of old to h, when old has
 // an expiry field; h then has one too.
 func copyExpiry(h, old mem.Handle) {
 	d := object.Load(old)
@@ -142,7 +142,7 @@ func (db *DB) Unshare(k Key, e Entry, size int) Entry {
 // Modified reports that the value of a key was changed in place.
 func (db *DB) Modified(k Key) { db.modified(k) }
 
-// regrow moves the string of e to a new record with room for room bytes.
+// regrow moves the string of e to a new record with space for capacity bytes.
 func (db *DB) regrow(k Key, e Entry, start []byte, size, capacity int) mem.Handle {
 	a := db.ks.arenaOf(ShardOf(k.Hash))
 	old, d := e.Rec, object.Load(e.Rec)
@@ -224,7 +224,7 @@ func (db *DB) CopyOf(e Entry, dst Key, pause func()) mem.Handle {
 }
 
 // Place stores a record under the absent key k. The record was that of another key, or is a copy of
-// one. due is its due time, -1 without a TTL.
+// one. expiry is its expiry time, -1 without a TTL.
 func (db *DB) Place(k Key, h mem.Handle, expiry int64, access uint32) {
 	Touch(h, access)
 	db.ks.noteForeignValue(k, h)
@@ -233,7 +233,7 @@ func (db *DB) Place(k Key, h mem.Handle, expiry int64, access uint32) {
 		db.setExpiry(k, h, expiry)
 	}
 	if object.Load(h).HasFieldTimer() {
-		object.SetFieldTimer(h, 0, 0) // the old field ticket carries the hash of another key
+		object.SetFieldTimer(h, 0, 0) // the old field timer carries the hash of another key
 		db.ScheduleFields(k, h)
 	}
 	db.modified(k)

@@ -19,7 +19,7 @@ import (
 //
 // A step has three phases, and holds no lock during the slow one:
 //
-//	gather    under the locks of the cursor and of one shard: copy a few values
+//	collect   under the locks of the cursor and of one shard: copy a few values
 //	compress  without a lock, so several goroutines can do steps at the same time
 //	replace   under the lock of the shard, if the key still has this record and this value, and is not pinned
 //
@@ -49,7 +49,7 @@ type Swept struct {
 	Groups     int  // groups that were finished
 	PassEnded  bool // the next step begins a new pass
 	Unfinished bool // a record was left for the next pass
-	NoHeadroom bool // SweepExpand has stopped for lack of room
+	NoHeadroom bool // SweepExpand has stopped for lack of headroom
 }
 
 // sweep is the cursor of the sweep.
@@ -78,7 +78,7 @@ type candidate struct {
 	size int
 }
 
-// step is the state of the gather phase.
+// step is the state of the collect phase.
 type step struct {
 	*Compressor
 	Swept
@@ -249,7 +249,7 @@ func (st *step) add(c candidate, content []byte) {
 	st.batch = append(st.batch, c)
 }
 
-// expand expands a record if it is compressed and there is room.
+// expand expands a record if it is compressed and there is headroom.
 func (st *step) expand(db *DB, e Entry) {
 	if !e.Compressed() {
 		return

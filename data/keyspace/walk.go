@@ -27,7 +27,7 @@ import (
 //
 // W1: under the lock of a shard, a key is still to be taken by a walk if and only if its table has
 // a section of the walk, its place is not before passed, and its flag is clear. W2: flags are clear
-// behind the walk, and in tables without a section. W3: what a Keeper is given under the lock of a
+// behind the walk, and in tables without a section. W3: what a Visitor is given under the lock of a
 // key's shard is the key as of the cut.
 
 // WalksMax is the number of walks that can be under way at a time.
@@ -37,7 +37,7 @@ const WalksMax = object.WalksMax
 var ErrWalks = errors.New("keyspace: too many walks")
 
 // Visitor takes what a walk finds, and what is about to change before the walk gets there. Any
-// goroutine may call it, with the lock of the key's shard held: records are borrowed, and a Keeper
+// goroutine may call it, with the lock of the key's shard held: records are borrowed, and a Visitor
 // may lock nothing that is not a leaf. db is the number of the database at the cut.
 type Visitor interface {
 	// Key takes a whole key and returns how many bytes it has kept. inTurn tells that the walk
@@ -179,14 +179,14 @@ func (w *Walk) Bytes() int64 { return w.bytes.Load() }
 // left no trace.
 func (w *Walk) Ended() bool { return w.ended.Load() }
 
-// Cancel gives the walk up: the Keeper gets nothing more, except by calls that are under way at
+// Cancel gives the walk up: the Visitor gets nothing more, except by calls that are under way at
 // this moment. The walk must still be stepped to its end, which is cheap.
 func (w *Walk) Cancel() { w.cancelled.Store(true) }
 
 // Cancelled reports whether the walk was given up.
 func (w *Walk) Cancelled() bool { return w.cancelled.Load() }
 
-// Step goes on with the walk until the Keeper has kept about budget bytes, and reports whether more
+// Step goes on with the walk until the Visitor has kept about budget bytes, and reports whether more
 // is left. While another goroutine is in Step it returns 0 and true at once.
 func (w *Walk) Step(budget int) (bytes int, more bool) {
 	if !w.mu.TryLock() {
@@ -221,7 +221,7 @@ func (w *Walk) count() {
 	w.inTurn = tally{}
 }
 
-// stepCost is how many bytes a step counts beside those that the Keeper keeps, so that a step over
+// stepCost is how many bytes a step counts beside those that the Visitor keeps, so that a step over
 // keys that are not kept has an end.
 const stepCost = 64
 
@@ -275,7 +275,7 @@ func (w *Walk) visit(s *section, t *table.Table, at uint64, budget int, bytes *i
 	return next
 }
 
-// take gives a key to the Keeper and returns how many bytes it has kept.
+// take gives a key to the Visitor and returns how many bytes it has kept.
 func (w *Walk) take(db, shard int, rec mem.Handle, inTurn bool) int {
 	if object.Big(rec) {
 		return w.cut(db, shard, rec)

@@ -14,17 +14,17 @@ import (
 )
 
 // What could break: a walk that misses a key of the cut, gives one twice, gives one
-// that came later, or gives a value or a due time other than that of the cut. The model
+// that came later, or gives a value or an expiry time other than that of the cut. The model
 // is a copy of all data made at the cut; random writers of all kinds run between the
 // steps of the walk.
 
-// taken is a Keeper that remembers all it is given.
+// taken is a Visitor that remembers all it is given.
 type taken struct {
 	mu   sync.Mutex
 	keys map[string]string
 	err  error
 
-	name, expiry string // name and due time of the key that comes in parts
+	name, expiry string // name and expiry time of the key that comes in parts
 	text         []byte
 	order        []string // names of the keys that came in parts
 }
@@ -36,7 +36,7 @@ func describe(db int, rec mem.Handle) (name, value string) {
 	return fmt.Sprintf("%d/%s", db, object.Key(rec)), fmt.Sprintf("%d %q", object.Expiry(rec), object.StringView(rec, digits[:]))
 }
 
-// Key implements Keeper.
+// Key implements Visitor.
 func (k *taken) Key(_, db int, rec mem.Handle, _ bool) int {
 	k.take(describe(db, rec))
 	return object.RecordSize(rec)
@@ -53,40 +53,40 @@ func (k *taken) take(name, value string) {
 
 // The scribe makes strings only: long ones come in parts.
 
-// Head implements Keeper.
+// Head implements Visitor.
 func (k *taken) Head(db int, rec mem.Handle, _ int) (head []byte, follow [][]byte) {
 	name, _ := describe(db, rec)
 	return fmt.Appendf(nil, "%s %d", name, object.Expiry(rec)), nil
 }
 
-// Open implements Keeper.
+// Open implements Visitor.
 func (k *taken) Open(_ int, head []byte) {
 	k.name, k.expiry, _ = strings.Cut(string(head), " ")
 	k.text = nil
 }
 
-// Bytes implements Keeper.
+// Bytes implements Visitor.
 func (k *taken) Bytes(b []byte) int {
 	k.text = append(k.text, b...)
 	return len(b)
 }
 
-// Close implements Keeper.
+// Close implements Visitor.
 func (k *taken) Close() {
 	k.order = append(k.order, k.name)
 	k.take(k.name, fmt.Sprintf("%s %q", k.expiry, k.text))
 }
 
-// Element implements Keeper.
+// Element implements Visitor.
 func (k *taken) Element(object.Type, bool, mem.Handle) int { panic("an element") }
 
-// Field implements Keeper.
+// Field implements Visitor.
 func (k *taken) Field(bool, mem.Handle) int { panic("a field") }
 
-// Node implements Keeper.
+// Node implements Visitor.
 func (k *taken) Node(object.Type, mem.Handle, int) (bytes, next int) { panic("a node") }
 
-// Claim implements Keeper.
+// Claim implements Visitor.
 func (k *taken) Claim(object.Claim) int { panic("a claim") }
 
 // differs compares what was taken with what there was at the cut.

@@ -30,10 +30,10 @@ type part struct {
 	cut    mem.Handle
 	left   int              // elements, nodes, claims, arrays or bytes still to read
 	size   int              // estimated size of the value in bytes
-	head   []byte           // what Keeper.Head returned
-	follow [][]byte         // the rest of what Keeper.Head returned as follow
-	begun  bool             // Keeper.Open was called
-	counts bool             // the Keeper has got the counters of a stream
+	head   []byte           // what Visitor.Head returned
+	follow [][]byte         // the rest of what Visitor.Head returned as follow
+	begun  bool             // Visitor.Open was called
+	counts bool             // the Visitor has got the counters of a stream
 	urgent bool             // a command waits until the part has been read: Urge; guarded by ks.partMu
 	group  bool             // the pending entries of a stream's group are being read
 	value  mem.Handle       // cut of the field value that is being read; 0: none
@@ -47,7 +47,7 @@ type keylessRecord struct {
 	uses int // parts that still need the record
 }
 
-// cut cuts the value of a record for the walk and queues it. It returns the bytes that the Keeper
+// cut cuts the value of a record for the walk and queues it. It returns the bytes that the Visitor
 // has kept. The lock of the record's shard is held.
 func (w *Walk) cut(db, shard int, rec mem.Handle) (bytes int) {
 	d := object.Load(rec)
@@ -228,7 +228,7 @@ type reader struct {
 	bytes  int
 }
 
-// gave counts one thing that the Keeper was given, and reports whether the budget allows more. kept
+// gave counts one thing that the Visitor was given, and reports whether the budget allows more. kept
 // tells that a writer had kept a copy of it.
 func (r *reader) gave(size int, kept bool) bool {
 	r.p.left--

@@ -60,7 +60,7 @@ func testLongStringsAreReadInPages(t *testing.T) {
 	}
 }
 
-// While a large value waits, copies of what is changed in it gather. So a smaller value that waits,
+// While a large value waits, copies of what is changed in it pile up. So a smaller value that waits,
 // too, is read first.
 func TestSmallerValuesAreReadFirst(t *testing.T) { inBothForms(t, testSmallerValuesAreReadFirst) }
 

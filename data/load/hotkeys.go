@@ -156,7 +156,7 @@ func (h *HotKeys) Result() (r Result) {
 	return r
 }
 
-// rank merges the keys of r into top, which is sorted with the hottest key first, and keeps the first most keys.
+// rank merges the keys of r into top, which is sorted with the hottest key first, and keeps the first limit keys.
 func (r *ranking) rank(top []HotKey, limit int) []HotKey {
 	for i := range r.counts {
 		amount := r.counts[i] - r.inherited[i]

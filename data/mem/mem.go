@@ -61,7 +61,7 @@ const (
 	KindRecord Kind = iota // key records with inline values
 	KindBlob               // large values and packed collections
 	KindTable              // hash tables: buckets and directories
-	KindTimer              // tickets of package wheel: which key expires when
+	KindTimer              // timers of package wheel: which key expires when; INFO calls them tickets
 	KindNode               // tree nodes
 	KindOther              // all else
 	KindCount              // number of kinds

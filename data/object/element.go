@@ -11,7 +11,7 @@ import (
 // for a listpack: a field of a hash with its value, a member of a set, or a member of a
 // sorted set with its score.
 //
-//	| head 1 | score 8, optional | due 8, optional | name length 1 or 4 |
+//	| head 1 | score 8, optional | expiry 8, optional | name length 1 or 4 |
 //	| value length 1 or 4, optional | name | value, optional |
 //
 // A value longer than InlineMax is in a blob, like a long string. The element then has the
@@ -21,7 +21,7 @@ import (
 // The bits of the head of an element.
 const (
 	elemScore     = 1 << iota // the score is present
-	elemExpiry                // the due time is present
+	elemExpiry                // the expiry time is present
 	elemLongName              // the length of the name takes 4 bytes
 	elemValue                 // there is a value
 	elemLongValue             // the length of the value takes 4 bytes
@@ -30,14 +30,14 @@ const (
 
 const (
 	elemHead    = 1        // size of the head
-	elemWord    = 8        // size of a score, a due time, a handle or length of a blob
+	elemWord    = 8        // size of a score, an expiry time, a handle or length of a blob
 	elemShort   = 1<<8 - 1 // longest name or value whose length takes one byte
 	elemLenLong = 4        // size of a longer length
 )
 
 // elemLayout tells where the parts of an element are.
 type elemLayout struct {
-	expiry, name, nameLen, value, valueLen int // offsets and lengths; due and value 0 if absent
+	expiry, name, nameLen, value, valueLen int // offsets and lengths; expiry and value 0 if absent
 	blob                                   bool
 }
 

@@ -7,15 +7,15 @@
 //	bits 0-4 type, 5-10 encoding, 11-15 flags, 16-17 use (compressed.go), 18-44 access (LRU or LFU),
 //	45-52 key length (if it fits in a byte), 53-63 payload length (of inline strings)
 //	expiry:
-//	bits 0-55 due time in Unix milliseconds, 56-63 the stamp of the record's
-//	valid ticket in the expiry wheel (package keyspace)
+//	bits 0-55 expiry time in Unix milliseconds, 56-63 the stamp of the record's
+//	valid timer in the expiry wheel (package keyspace)
 //
 // Exactly one table slot refers to a record, so a record can be moved: copy it and
 // change this slot.
 //
 // I1: FlagVolatile implies FlagExpiry. A record with FlagExpiry alone has lost its TTL,
-// but still has a ticket in the wheel. If the key gets a new TTL that is not earlier, it
-// needs no new ticket.
+// but still has a timer in the wheel. If the key gets a new TTL that is not earlier, it
+// needs no new timer.
 // I2: the block of a record belongs to the arena of its shard's group. The other blocks of
 // the value may belong to another arena after RENAME, which does not move them.
 // I3: the payload of an integer string is 8 bytes, that of a string in a blob 16 (handle
@@ -64,7 +64,7 @@ const (
 	shortKey   = 1<<8 - 1 // longest key whose length fits in the header
 
 	expiryBits = 56
-	// ExpiryMax is the latest due time that a record can hold, in Unix
+	// ExpiryMax is the latest expiry time that a record can hold, in Unix
 	// milliseconds: the year 2 285 000 or so.
 	ExpiryMax = 1<<expiryBits - 1
 )
@@ -150,8 +150,8 @@ func Expiry(h mem.Handle) int64 {
 	return int64(mem.Load64(h, headerSize) & ExpiryMax)
 }
 
-// LastExpiry returns the last due time that the record had, whether or not the key still has a
-// TTL: its ticket in the wheel is due then or earlier. It returns 0 if there is no ticket.
+// LastExpiry returns the last expiry time that the record had, whether or not the key still has a
+// TTL: its timer in the wheel is due then or earlier. It returns 0 if there is no timer.
 func LastExpiry(h mem.Handle) int64 {
 	if Load(h)&FlagExpiry == 0 {
 		return 0
@@ -159,12 +159,12 @@ func LastExpiry(h mem.Handle) int64 {
 	return int64(mem.Load64(h, headerSize) & ExpiryMax)
 }
 
-// TimerStamp returns the 8 bits by which the record knows its valid ticket. The record must
+// TimerStamp returns the 8 bits by which the record knows its valid timer. The record must
 // have an expiry field.
 func TimerStamp(h mem.Handle) uint8 { return uint8(mem.Load64(h, headerSize) >> expiryBits) }
 
 // SetExpiry writes the expiry field, which must be present. volatile is true if the key has a
-// TTL, false if it only has a ticket in the wheel.
+// TTL, false if it only has a timer in the wheel.
 func SetExpiry(h mem.Handle, expiry int64, stamp uint8, volatile bool) {
 	d := Load(h)
 	if d&FlagExpiry == 0 || expiry < 0 || expiry > ExpiryMax {

@@ -12,7 +12,7 @@ import (
 // what is needed to free, copy and walk over them.
 //
 //	root:     | nodes 24 | groups 24 | length 8 | last id 16 | greatest deleted id 16 | added 8 |
-//	          | producers 8 | ticket 8 | index 7 | counted 1 |
+//	          | producers 8 | timer 8 | index 7 | counted 1 |
 //	node:     | id 16, big endian | listpack |
 //	group:    | name length 4 | name offset 4 | last id 16 | entries read 8 | last stamp 8 |
 //	          | releases 8 | released 8 | pending 24 | consumers 24 | order 24 | cuts 16 | name |

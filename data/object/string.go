@@ -13,7 +13,7 @@ const (
 	EmbstrMax = 44
 
 	blobHeader = 8       // bytes before the string in a blob, for walks that read it: see cuttext.go
-	growDouble = 1 << 20 // below this size a growing string gets twice the room
+	growDouble = 1 << 20 // below this size a growing string gets twice the capacity
 )
 
 // StringEncoding returns the encoding that a value gets when it is set, and the integer if the
@@ -230,7 +230,7 @@ func Headroom(size int) int {
 }
 
 // NewString makes the record of a string of size bytes with the raw encoding: first the bytes of
-// start, then zeros. The string can grow to room bytes, at least size, before it must be moved.
+// start, then zeros. The string can grow to capacity bytes, at least size, before it must be moved.
 func NewString(a *mem.Arena, key, start []byte, size, capacity int, access uint32, expiry bool) mem.Handle {
 	d := newHeader(String, EncRaw, access)
 	if size > InlineMax {

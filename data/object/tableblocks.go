@@ -97,7 +97,7 @@ func (v tableValue) copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle
 		order.Save(to, orderAt)
 	}
 	if enc == EncHashtableEx {
-		mem.Store64(to, timedAt, 0) // the copy has no ticket in the wheel yet
+		mem.Store64(to, timedAt, 0) // the copy has no timer in the wheel yet
 	}
 	t.Save(to)
 	return to

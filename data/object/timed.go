@@ -6,25 +6,25 @@ import (
 )
 
 // A timed hash is a hash in which some field has, or once had, a TTL. It needs more memory than
-// another hash, in its root block and in the elements of fields with a due time.
+// another hash, in its root block and in the elements of fields with an expiry time.
 //
-//	packed:  | ticket 8 | listpack of (field, value, due) |
-//	table:   | table | tree | ticket 8 |
+//	packed:  | timer 8 | listpack of (field, value, expiry) |
+//	table:   | table | tree | timer 8 |
 //
-// The triples of the listpack are ordered by due time; fields without a TTL (due 0) come last.
-// Redis packs and saves them in the same order. The tree holds the elements with a due time,
-// ordered by due time and then by field, in the same layout as the tree of a sorted set. So due
-// fields are found without looking at the others. The ticket word tells which ticket in the
+// The triples of the listpack are ordered by expiry time; fields without a TTL (expiry 0) come last.
+// Redis packs and saves them in the same order. The tree holds the elements with an expiry time,
+// ordered by expiry time and then by field, in the same layout as the tree of a sorted set. So expired
+// fields are found without looking at the others. The timer word tells which timer in the
 // expiry wheel of the keyspace belongs to the hash:
 //
-//	bits 0-55: due time that the ticket stands for, in Unix milliseconds; 0: no ticket
-//	bits 56-63: low bits of the tick of the ticket
+//	bits 0-55: expiry time that the timer stands for, in Unix milliseconds; 0: no timer
+//	bits 56-63: low bits of the tick of the timer
 //
 // A hash stays timed when its last TTL is gone, as in Redis.
 
 const (
-	timedHead  = 8                       // bytes before the listpack: the ticket word
-	timedAt    = OrderedSize             // offset of the ticket word in the root block of a table
+	timedHead  = 8                       // bytes before the listpack: the timer word
+	timedAt    = OrderedSize             // offset of the timer word in the root block of a table
 	timedFirst = timedHead + packedFirst // size of the first root block of a packed timed hash
 
 	// TimedSize is the size of the root block of a timed hash that is a table.
@@ -39,7 +39,7 @@ func (d Header) Timed() bool {
 	return enc == EncListpackEx || enc == EncHashtableEx
 }
 
-// HasFieldTimer reports whether the record may have a field ticket: it is a timed hash, or a stream,
+// HasFieldTimer reports whether the record may have a field timer: it is a timed hash, or a stream,
 // for which the requests of idempotent producers are the fields that expire.
 func (d Header) HasFieldTimer() bool { return d.Timed() || d.Encoding() == EncStream }
 
@@ -62,15 +62,15 @@ func NewTimedPack(a *mem.Arena, size int) (root mem.Handle, lp []byte) {
 	return root, listpack.New(mem.View(root, mem.BlockSize(root))[timedHead:])
 }
 
-// NewPackedTimed is NewPacked for a timed hash. lp must hold its triples in order of their due
-// times. The hash has no ticket in the wheel yet.
+// NewPackedTimed is NewPacked for a timed hash. lp must hold its triples in order of their expiry
+// times. The hash has no timer in the wheel yet.
 func NewPackedTimed(a *mem.Arena, key, lp []byte, access uint32) mem.Handle {
 	root, _ := NewTimedPack(a, len(lp))
 	copy(mem.View(root, timedHead+len(lp))[timedHead:], lp)
 	return NewRecord(a, Hash, EncListpackEx, key, root, access)
 }
 
-// timerAt returns the offset of the ticket word in the root block of a Ticketed record.
+// timerAt returns the offset of the timer word in the root block of a record with HasFieldTimer.
 func timerAt(enc Encoding) int {
 	switch enc {
 	case EncListpackEx:
@@ -81,19 +81,19 @@ func timerAt(enc Encoding) int {
 	return timedAt
 }
 
-// FieldTimer returns the due time that the ticket of a Ticketed record stands for, in Unix
-// milliseconds, and the stamp of this ticket. due is 0 if there is no ticket.
+// FieldTimer returns the expiry time that the timer of a record with HasFieldTimer stands for, in Unix
+// milliseconds, and the stamp of this timer. expiry is 0 if there is no timer.
 func FieldTimer(h mem.Handle) (expiry int64, stamp uint8) {
 	w := mem.Load64(Root(h), timerAt(Load(h).Encoding()))
 	return int64(w & ExpiryMax), uint8(w >> expiryBits)
 }
 
-// SetFieldTimer stores what FieldTimer returns. due is 0 if there is no ticket.
+// SetFieldTimer stores what FieldTimer returns. expiry is 0 if there is no timer.
 func SetFieldTimer(h mem.Handle, expiry int64, stamp uint8) {
 	mem.Store64(Root(h), timerAt(Load(h).Encoding()), uint64(expiry)|uint64(stamp)<<expiryBits)
 }
 
-// NextFieldExpiry returns the earliest due time of a field of a Ticketed record, in Unix
+// NextFieldExpiry returns the earliest expiry time of a field of a record with HasFieldTimer, in Unix
 // milliseconds, or -1 if no field has a TTL. O(log n).
 func NextFieldExpiry(h mem.Handle) int64 {
 	if Load(h).Encoding() == EncStream {
@@ -119,14 +119,14 @@ func NextFieldExpiry(h mem.Handle) int64 {
 	return int64(c.Entry().A)
 }
 
-// NewTimedField makes an element of a hash with a due time, in Unix milliseconds.
+// NewTimedField makes an element of a hash with an expiry time, in Unix milliseconds.
 func NewTimedField(a *mem.Arena, name, value []byte, expiry int64) mem.Handle {
 	h := newField(a, elemExpiry, name, value)
 	mem.Store64(h, elemHead, uint64(expiry))
 	return h
 }
 
-// ElementExpiry returns the due time of an element of a hash, 0 if it has none.
+// ElementExpiry returns the expiry time of an element of a hash, 0 if it has none.
 func ElementExpiry(h mem.Handle) int64 {
 	if mem.Load8(h, 0)&elemExpiry == 0 {
 		return 0
@@ -134,11 +134,11 @@ func ElementExpiry(h mem.Handle) int64 {
 	return int64(mem.Load64(h, elemHead))
 }
 
-// SetElementExpiry changes the due time of an element, which must have one.
+// SetElementExpiry changes the expiry time of an element, which must have one.
 func SetElementExpiry(h mem.Handle, expiry int64) { mem.Store64(h, elemHead, uint64(expiry)) }
 
 // orderWord returns the first word that the entry of an element has in a tree: it follows from the
-// score or is the due time. ok is false for an element that has neither and so is in no tree.
+// score or is the expiry time. ok is false for an element that has neither and so is in no tree.
 func orderWord(h mem.Handle) (word uint64, ok bool) {
 	switch head := mem.Load8(h, 0); {
 	case head&elemScore != 0:
@@ -152,7 +152,7 @@ func orderWord(h mem.Handle) (word uint64, ok bool) {
 // timedPack is the structure of a packed timed hash.
 type timedPack struct{ packedValue }
 
-// copy makes a copy that has no ticket in the wheel yet.
+// copy makes a copy that has no timer in the wheel yet.
 func (timedPack) copy(a *mem.Arena, root mem.Handle, _ func()) mem.Handle {
 	to := copyBlock(a, root)
 	mem.Store64(to, 0, 0)

@@ -67,7 +67,7 @@ const (
 	EncIntset
 	EncListpack
 	EncListpackEx  // a packed hash with TTLs on fields: timed.go
-	EncHashtableEx // a table of such a hash, and a tree by due time
+	EncHashtableEx // a table of such a hash, and a tree by expiry time
 	EncHashtable
 	EncSkiplist  // a table and a tree: Redis has a skip list in place of the tree
 	EncQuicklist // a tree of listpacks

@@ -10,7 +10,7 @@ import (
 	"kvorum/resp"
 )
 
-// Commander turns frames into commands, for the base file of a log that is not in the RDB format:
+// Commander turns frames into commands, for the base file of an AOF that is not in the RDB format:
 // all Redis servers can read it, and so can tools that know only the protocol. The zero value is
 // ready to use. It belongs to one goroutine. The frames must come from a Form with VersionMax.
 type Commander struct {
@@ -24,7 +24,7 @@ type Commander struct {
 	module    uint64    // id of the type, if it is that of a module
 	expiry    int64     // Unix milliseconds at which the key expires, -1: never
 	left      int       // how many bytes of a long string, elements, nodes or groups are still to come
-	base      int64     // due times of fields are relative to it (timed.go)
+	base      int64     // expiry times of fields are relative to it (timed.go)
 	empty     bool      // the stream has had no entries so far
 	group     stagedGroup
 
@@ -251,7 +251,7 @@ func (c *Commander) element() {
 	}
 }
 
-// field adds a field with its value. due is its time of expiry, 0 if it has no TTL.
+// field adds a field with its value. expiry is when it expires, 0 if it has no TTL.
 func (c *Commander) field(name, value []byte, expiry int64) {
 	c.word(name)
 	c.word(value)

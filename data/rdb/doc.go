@@ -3,7 +3,7 @@
 // Writing has two stages, so that a shard is locked only while data are copied:
 //
 //	record -- Form.StageKey --> frames --+-- Finisher ---> bytes of the file
-//	                                     +-- Commander --> commands, for a log without RDB
+//	                                     +-- Commander --> commands, for an AOF without RDB
 //
 // Frames (frames.go) are close to what the file will contain, but strings are not encoded yet, and
 // the pending entries of a stream's group stand in one list (group.go). The second stage needs no

@@ -228,7 +228,7 @@ func (fin *Finisher) DumpParts(rec mem.Handle, f Form, o Options, emit func(part
 }
 
 // ValueLength returns the size of a value in an RDB file as DEBUG OBJECT reports it: without the
-// type, and without the due time in front of a hash with TTLs on fields.
+// type, and without the expiry time in front of a hash with TTLs on fields.
 func (fin *Finisher) ValueLength(rec mem.Handle, f *Form, o Options) int {
 	n := len(fin.Finish(nil, f.StageValue(nil, rec), o))
 	if t := f.typeOf(rec); t == typeHashExpiry || t == typeHashPackExpiry || t == typeHashExpiryLast {

@@ -99,7 +99,7 @@ const (
 	// ofValkey marks the types that Valkey numbers in its own way, from ownTypes on.
 	ofValkey           = 1 << 7
 	ownTypes           = typeHashExpiryOld
-	typeHashExpiryLast = ofValkey | 22 // hash whose fields have their due times behind their values
+	typeHashExpiryLast = ofValkey | 22 // hash whose fields have their expiry times behind their values
 	typePathHash       = ofValkey | 23
 )
 

@@ -230,7 +230,7 @@ func newerScans() []scan {
 }
 
 // TestNewerFiles reads the files of newerScans, whole and cut anywhere. The keys behind each of them
-// keep their databases, due times and accesses.
+// keep their databases, expiry times and accesses.
 func TestNewerFiles(t *testing.T) {
 	w := newWorld(t)
 	for _, c := range newerScans() {

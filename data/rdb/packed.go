@@ -119,7 +119,7 @@ func (b *Builder) buildPacked(in *input, to target, t byte) mem.Handle {
 	return b.packedZSet(in, lp, to)
 }
 
-// buildPackedExpiry is buildPacked for a listpack with due times.
+// buildPackedExpiry is buildPacked for a listpack with expiry times.
 func (b *Builder) buildPackedExpiry(in *input, to target, t byte) mem.Handle {
 	in.uint64() // when the next element expires; the listpack contains this too
 	return b.buildPacked(in, to, t)

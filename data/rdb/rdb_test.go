@@ -495,7 +495,7 @@ func (w *world) parts(form *Form, recs []mem.Handle) {
 			staged = w.elements(form, staged, rec)
 		}
 		got, want := w.fin.Finish(nil, staged, Options{}), w.fin.Finish(nil, form.StageKey(nil, rec), Options{})
-		if d.Timed() { // due times are relative to another base
+		if d.Timed() { // expiry times are relative to another base
 			w.sameValue(form, rec, got)
 		} else if len(got) != len(want) {
 			w.t.Errorf("%v in parts has %d bytes, not %d", d.Type().Name(), len(got), len(want))

@@ -180,7 +180,7 @@ func (s *Scanner) Doing() Doing { return s.doing }
 func (s *Scanner) Broken() (key []byte, t byte, ok bool) { return s.key, s.item.Type, s.hasKey }
 
 // Rest returns the bytes that were read ahead behind the end of the RDB data; the reader still has
-// the bytes after them. A log file continues with commands there.
+// the bytes after them. An AOF file continues with commands there.
 func (s *Scanner) Rest() []byte { return s.in.buf[s.in.r:] }
 
 // Next returns the next item of the file. An error says what is wrong and where.
@@ -488,7 +488,7 @@ func (in *input) skipSingle(byte, int64) (whole bool) {
 	return true
 }
 
-// skipPackedExpiry skips a listpack and the due time in front of it.
+// skipPackedExpiry skips a listpack and the expiry time in front of it.
 func (in *input) skipPackedExpiry(byte, int64) (whole bool) {
 	in.next(wordSize)
 	in.skipString()

@@ -9,18 +9,18 @@ import (
 
 // Hashes with TTLs on fields are written in the forms of Redis 7.4, so that it can read them:
 //
-//	packed:  | next due 8 | listpack of (field, value, due) |
-//	table:   | base due 8 | n | n times: due-base+1 or 0, field, value |
-//	Valkey:  | n | n times: field, value, due 8 or -1 |
+//	packed:  | next expiry 8 | listpack of (field, value, expiry) |
+//	table:   | base expiry 8 | n | n times: expiry-base+1 or 0, field, value |
+//	Valkey:  | n | n times: field, value, expiry 8 or -1 |
 //
 // Valkey 9 reads only its own form, which stands in files of VersionValkey.
 //
-// "next due" and "base due" are the time at which the next field expires. In a table the due times
-// of fields are relative to it. The older forms have absolute due times and nothing in front. When
-// a table is staged in parts the base is baseParted, because the next due time may change between
+// "next expiry" and "base expiry" are the time at which the next field expires. In a table the expiry times
+// of fields are relative to it. The older forms have absolute expiry times and nothing in front. When
+// a table is staged in parts the base is baseParted, because the next expiry time may change between
 // the head and the elements.
 
-// baseParted as the base makes relative due times equal to absolute ones.
+// baseParted as the base makes relative expiry times equal to absolute ones.
 const baseParted = 1
 
 // typeOfTimed is typeOf for a hash with room for TTLs on fields. If no field has a TTL, the hash is
@@ -42,7 +42,7 @@ func (f *Form) typeOfTimed(rec mem.Handle) byte {
 	return typeHash
 }
 
-// expiryLast reports whether due times of fields are written in the form of Valkey.
+// expiryLast reports whether expiry times of fields are written in the form of Valkey.
 func (f *Form) expiryLast() bool { return f.Version >= VersionValkeyMin }
 
 // versionOf returns the version of a DUMP payload whose value has type t.
@@ -86,7 +86,7 @@ func (f *Form) appendTimed(dst, field, value []byte, expiry, base int64) []byte 
 	return appendString(appendString(dst, field), value)
 }
 
-// appendExpiryLast appends the due time behind a field in the form of Valkey.
+// appendExpiryLast appends the expiry time behind a field in the form of Valkey.
 func appendExpiryLast(dst []byte, expiry int64) []byte {
 	if expiry == 0 {
 		expiry = -1
@@ -94,7 +94,7 @@ func appendExpiryLast(dst []byte, expiry int64) []byte {
 	return appendWordFrame(dst, uint64(expiry))
 }
 
-// buildTimed is buildHash for a hash with due times of fields.
+// buildTimed is buildHash for a hash with expiry times of fields.
 func (b *Builder) buildTimed(in *input, to target, t byte) mem.Handle {
 	base := uint64(1)
 	if t == typeHashExpiry {
@@ -122,10 +122,10 @@ func (b *Builder) buildTimed(in *input, to target, t byte) mem.Handle {
 	return rec
 }
 
-// buildExpiryLast is buildTimed for the form of Valkey 9: a field, its value, its due time in 8 bytes,
+// buildExpiryLast is buildTimed for the form of Valkey 9: a field, its value, its expiry time in 8 bytes,
 // which is -1 if the field has none.
 //
-// COMPAT: late-fields: Valkey allows due times until the year 292278994, kvorum until 4199. A later
+// COMPAT: late-fields: Valkey allows expiry times until the year 292278994, kvorum until 4199. A later
 // one becomes the latest one.
 func (b *Builder) buildExpiryLast(in *input, to target, _ byte) mem.Handle {
 	rec, h, n := b.beginHash(in, to)
@@ -153,8 +153,8 @@ func (b *Builder) buildExpiryLast(in *input, to target, _ byte) mem.Handle {
 	return rec
 }
 
-// packedTimed makes a hash of a listpack of triples: field, value, due time. It uses the listpack
-// unchanged if the due times are in order, else it adds the fields one by one.
+// packedTimed makes a hash of a listpack of triples: field, value, expiry time. It uses the listpack
+// unchanged if the expiry times are in order, else it adds the fields one by one.
 func (b *Builder) packedTimed(in *input, lp []byte, to target) mem.Handle {
 	ordered, before := true, int64(1)
 	for p := listpack.HeaderSize; p < listpack.End(lp); {

@@ -134,14 +134,14 @@ func (in *input) skipArray(limit int64) (whole bool) {
 	return true
 }
 
-// refuseExpiry refuses the due time of a member of a set; 0 is none.
+// refuseExpiry refuses the expiry time of a member of a set; 0 is none.
 func (b *Builder) refuseExpiry(in *input, expiry uint64) {
 	if expiry != 0 && in.err == nil {
 		in.err = b.from.lacksType("TTLs of members of sets")
 	}
 }
 
-// packedWithoutExpiry makes a set of a listpack of pairs: member, due time.
+// packedWithoutExpiry makes a set of a listpack of pairs: member, expiry time.
 func (b *Builder) packedWithoutExpiry(in *input, lp []byte, to target) mem.Handle {
 	rec := set.NewAs(to.arena, to.key, object.EncIntset, to.access)
 	s := &b.views.set

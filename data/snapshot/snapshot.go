@@ -2,7 +2,7 @@
 // instant (the cut), into a stream for a file or for another server.
 //
 //	loops, between batches ── Step ──┐
-//	writers, before a change ────────┤ Keeper: copies frames, under the key's lock
+//	writers, before a change ────────┤ Visitor: copies frames, under the key's lock
 //	                                 ▼
 //	          buffers, one for each group of shards
 //	          and one of the walk itself ───────────── full ──► queue
@@ -451,7 +451,7 @@ func (s *Snapshot) Cancelled() bool { return s.walk.Cancelled() }
 // Walked reports whether the walk has come to its end and needs no more steps.
 func (s *Snapshot) Walked() bool { return s.walk.Ended() }
 
-// Stats holds figures of a snapshot.
+// Stats holds statistics of a snapshot.
 type Stats struct {
 	Keys      int64 // copied so far
 	Total     int64 // keys at the cut
@@ -461,7 +461,7 @@ type Stats struct {
 	Peak      int64 // largest value of Queued so far
 }
 
-// Stats returns the present figures.
+// Stats returns the present statistics.
 func (s *Snapshot) Stats() Stats {
 	return Stats{
 		Keys: s.walk.Keys(), Total: s.walk.Total(), Bytes: s.walk.Bytes(), Preserved: s.walk.Preserved(),

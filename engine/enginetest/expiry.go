@@ -25,7 +25,7 @@ func NewManual(t testing.TB, mask uint32, families ...[]*command.Spec) (*clock.M
 }
 
 // slowFeed is a feed on which every effect takes a millisecond: a slice of
-// background work ends after the first look at the clock.
+// background work ends after the first check of the clock.
 type slowFeed struct {
 	hand *clock.Manual
 	n    int
@@ -40,7 +40,7 @@ func (f *slowFeed) Append(int, ...[]byte) {
 	f.n++
 }
 
-// Storm has fill make things under a database's keys of which total are due after
+// Storm has fill make things under a database's keys of which total expire after
 // expiryMs, all at once, with every effect taking a millisecond. No slice of background
 // work may remove more than perSlice, the next one must be soon, and in the end no key
 // may be left. It returns the number of slices.

@@ -29,7 +29,7 @@ const classicEvents = command.NotifyNew<<1 - 1
 //	* expire k
 //	+ 1                          growth of rdb_changes_since_last_save
 //
-// Words have no quotes. Due times are shown relative to the present, rounded to
+// Words have no quotes. Expiry times are shown relative to the present, rounded to
 // seconds. SELECT, MULTI, EXEC and PING of the stream are left out. A line
 // "# not for redis 8.8.0: reason" skips the file for this oracle. The flags
 // of package datadriven work here as they do there:
@@ -167,11 +167,11 @@ func appendDirty(lines []string, n int64) []string {
 
 const (
 	msPerSecond = 1000
-	// nearMs is how near to the present a number must be to be a due time.
+	// nearMs is how near to the present a number must be to be an expiry time.
 	nearMs = 10 * 24 * 3600 * msPerSecond
 )
 
-// relative joins words, with due times relative to now, rounded to seconds.
+// relative joins words, with expiry times relative to now, rounded to seconds.
 func relative(words []string, nowMs int64) string {
 	out := make([]string, len(words))
 	for i, word := range words {

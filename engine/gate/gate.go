@@ -18,7 +18,7 @@ import (
 	"kvorum/internal/lockorder"
 )
 
-// Gate is passed by all who execute commands, and closed by whoever must be alone.
+// Gate is passed by all who execute commands, and closed by whoever must run exclusively.
 type Gate struct {
 	closed  atomic.Int32 // 0, closed or ajar
 	mu      sync.Mutex   // held by the stopper: one at a time
@@ -31,7 +31,7 @@ type Gate struct {
 
 // States of the gate; 0 is open.
 const (
-	closed = 1 + iota // one goroutine is alone
+	closed = 1 + iota // one goroutine runs exclusively
 	ajar              // only event loops pass
 )
 
@@ -211,5 +211,5 @@ func (g *Gate) KeepLoopsOut() {
 	g.closeAll()
 }
 
-// Closed reports whether anybody is alone, or a script runs for long.
+// Closed reports whether anybody runs exclusively, or a script runs for long.
 func (g *Gate) Closed() bool { return g.closed.Load() != 0 }

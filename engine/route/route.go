@@ -1,7 +1,7 @@
 // Package route says which requests a node of a cluster serves, and where it sends the clients of the
 // others.
 //
-//	request ─► Judge ─► "" ─► locks of the keys ─► Elsewhere ─► "" ─► handler
+//	request ─► Check ─► "" ─► locks of the keys ─► Elsewhere ─► "" ─► handler
 //	              └► error, such as MOVED             └► error, such as ASK
 //
 // While a slot moves, some of its keys are on one node and some on the other. Only whoever holds the locks
@@ -48,14 +48,14 @@ type Settings struct {
 	PubsubWhenDown bool // cluster-allow-pubsubshard-when-down
 }
 
-// Router judges the requests of one worker.
+// Router checks the requests of one worker.
 type Router struct {
 	View *cluster.View // nil: the server is no node of a cluster
 	host *command.Host
 	ks   *keyspace.Keyspace
 	refs []command.KeyRef // room for the keys of a queued command
 
-	request    request // what Judge has found out about the running request
+	request    request // what Check has found out about the running request
 	asked      bool    // the client says that another node has sent it here, or that keys move here
 	scriptSlot int     // slot of the keys that the running script has used so far; -1: none yet
 
@@ -64,7 +64,7 @@ type Router struct {
 
 // request is what Elsewhere needs to know about a request.
 type request struct {
-	view             *cluster.View // by which Judge decided; nil: the request has no keys, or nobody asked
+	view             *cluster.View // by which Check decided; nil: the request has no keys, or nobody asked
 	writes, channels bool
 	slot             int
 	moving           bool           // keys of the slot are moving
@@ -147,7 +147,7 @@ func redirect(host *command.Host, s *command.Session, word string, at int, to *c
 	return word + strconv.Itoa(at) + " " + host.Cluster.Endpoint(to) + ":" + strconv.Itoa(to.PortFor(s.Encrypted()))
 }
 
-// Elsewhere returns the error of a request that Judge has accepted, but which this node cannot serve: some of its
+// Elsewhere returns the error of a request that Check has accepted, but which this node cannot serve: some of its
 // keys have moved, or another node has got the slot since. Else it returns "". The keys are locked.
 func (r *Router) Elsewhere(s *command.Session, spec *command.Spec, args [][]byte, set Settings, keys []keyspace.Key, nowMs int64) string {
 	if old := &r.request; old.view != nil && old.view != r.View {

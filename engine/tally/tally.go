@@ -156,7 +156,7 @@ type Worker struct {
 }
 
 // Publish lets others see the counts. It is called at the end of each batch. A store costs some
-// nanoseconds, a look does not: few of the counts change in a batch.
+// nanoseconds, a read does not: few of the counts change in a batch.
 func (t *Worker) Publish() {
 	for i, w := range t.words() {
 		if t.published[i].Load() != *w {

@@ -19,7 +19,7 @@ const (
 // ResetBaseline says that writers are not to wait for the memory that is in use now. Any goroutine may call it.
 func (s *Shared) ResetBaseline() { s.pressure.baseline.Store(math.MaxInt64) }
 
-// Behind reports whether writers had to wait for eviction at the last look at the memory in use.
+// Behind reports whether writers had to wait for eviction at the last check of the memory in use.
 func (k *Maintainer) Behind() bool { return k.evictor.behind }
 
 // BehindNow is Behind with a new look. It evicts nothing, so the caller may hold locks.

@@ -13,7 +13,7 @@ const (
 	compactMinBytes = 1 << 20
 	compactBudget   = 64 // buckets
 	// helpBuckets is the work on compaction that a batch does when holes in spans
-	// have taken the room.
+	// have taken the space.
 	helpBuckets = 64
 	// tightAgainNs is the pause after a search that found no span to empty.
 	tightAgainNs = 5_000_000
@@ -116,7 +116,7 @@ func (ev *evictor) helpCompact() {
 	}
 }
 
-// tightBudget returns how many bytes one pass of compaction may move when holes take the room.
+// tightBudget returns how many bytes one pass of compaction may move when holes take the space.
 func (ev *evictor) tightBudget() int {
 	return int(max(ev.limit.Max/tightShare, tightMin))
 }

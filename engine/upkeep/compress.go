@@ -19,7 +19,7 @@ import (
 //	clients wait for compression, then evict                                              |---------->
 //
 // The capacity is maxmemory, or what the machine can spare if that is less. When compression is turned off, the sweep expands
-// values instead, as far as 7/8 of the capacity. The rest stays compressed until there is room.
+// values instead, as far as 7/8 of the capacity. The rest stays compressed until there is headroom.
 
 // Compression is the value of value-compression.
 type Compression uint8
@@ -44,7 +44,7 @@ const (
 	stressPauseNs  = 50_000_000
 )
 
-// compression is what the keepers share about value compression.
+// compression is what the maintainers share about value compression.
 type compression struct {
 	spare   atomic.Int64 // see NoteCapacity; 0: unknown
 	changed atomic.Bool  // commands have changed data since the present pass began
@@ -90,7 +90,7 @@ type compressor struct {
 	keyspace.Compressor
 	limit   Limit  // unlike the evictor's, also set for a loader
 	dirty   uint64 // changes that the worker had made at its last slice
-	brought int    // bytes that replayed commands have brought since the last look at the memory
+	brought int    // bytes that replayed commands have brought since the last check of the memory
 }
 
 // AdoptCompression takes over the settings of value compression.

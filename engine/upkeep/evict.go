@@ -12,7 +12,7 @@ import (
 )
 
 // Eviction. Before a batch, and before each command that may need memory once the
-// room that was found then is used up, the worker evicts keys until there is room
+// headroom that was found then is used up, the worker evicts keys until there is headroom
 // again or its time is over; what is left to do is done by the next requests and
 // by background slices. It holds no locks when it begins, and one shard's at a time
 // while it looks for candidates and removes one.
@@ -21,7 +21,7 @@ import (
 // there, a candidate that was used after it was drawn is dropped when its turn
 // comes, as its rank is no longer what it was drawn for.
 //
-// COMPAT: eviction-order: what was used since stays, what is due goes first.
+// COMPAT: eviction-order: what was used since stays, what has expired goes first.
 //
 // E1: no lock is held across two steps; a candidate is looked up again by hash and
 // handle under the lock of its shard before it goes. E2: one call works at most
@@ -29,7 +29,7 @@ import (
 
 const (
 	poolSize = 16
-	// headroomMax bounds what a worker counts on between two looks at the memory in use:
+	// headroomMax bounds what a worker counts on between two checks of the memory in use:
 	// others take of it at the same time.
 	headroomMax = 64 << 10
 	// overshootShare is the part of the limit that is freed beyond what is missing, so
@@ -38,21 +38,21 @@ const (
 	overshootMax   = 16 << 10
 	// keyCost is what a new key may cost beyond the bytes of its request.
 	keyCost = 64
-	// stepKeys are evicted between looks at the clock.
+	// stepKeys are evicted between checks of the clock.
 	stepKeys = 16
-	// Where few flushed keys are left to free, or few stale tickets, one step frees them all,
+	// Where few flushed keys are left to free, or few stale timers, one step frees them all,
 	// so that a write is refused or not whatever the clock shows. reclaimSteps, of clearBudget
-	// each, and sweepSteps, passes over the tickets, bound that.
+	// each, and sweepSteps, passes over the timers, bound that.
 	reclaimFew   = 1024
 	reclaimSteps = 32
 	sweepSteps   = 4
 	// unknownSize stands for the bytes of an evicted collection whose blocks nobody has counted.
 	// It is more than any step wants, so the step ends and the memory in use is looked at again.
 	unknownSize = math.MaxInt64 / (2 * stepKeys)
-	// drawsMax bounds the draws in search of volatile keys between looks at the
+	// drawsMax bounds the draws in search of volatile keys between checks of the
 	// clock.
 	drawsMax = 64
-	// Each step looks at the tickets of sweepGroups groups and sweeps those with more
+	// Each step looks at the timers of sweepGroups groups and sweeps those with more
 	// than staleTimers stale ones: evicted keys leave theirs behind.
 	sweepGroups = 4
 	staleTimers = 64
@@ -71,7 +71,7 @@ type candidate struct {
 	db     int
 }
 
-// expiredRank is the rank of a key that is due.
+// expiredRank is the rank of a key that has expired.
 const expiredRank = math.MinInt64 / 2
 
 // evictor is a worker's part of eviction.
@@ -80,16 +80,16 @@ type evictor struct {
 	s *Shared
 
 	limit    Limit
-	headroom int64  // bytes that requests may bring before the next look
+	headroom int64  // bytes that requests may bring before the next check
 	idle     bool   // nothing may be evicted, and nothing is refused for want of memory
 	tired    bool   // eviction has used up its time in this batch
-	brought  int64  // bytes of requests since values were last compressed to make room
-	squeezed bool   // this batch has compressed values to make room
-	full     bool   // nothing could be evicted at the last look and memory is short
+	brought  int64  // bytes of requests since values were last compressed to free memory
+	squeezed bool   // this batch has compressed values to free memory
+	full     bool   // nothing could be evicted at the last check and memory is short
 	dirty    uint64 // changes that the worker had made to the data at that look
 
-	growth  int64 // bytes in use above the baseline at the last look: backpressure.go
-	stalled bool  // the last attempt to make room has evicted and freed nothing
+	growth  int64 // bytes in use above the baseline at the last check: backpressure.go
+	stalled bool  // the last attempt to free memory has evicted and freed nothing
 	behind  bool  // writers have to wait
 
 	pool [poolSize]candidate // by rank, the best last
@@ -103,7 +103,7 @@ type evictor struct {
 	counts    []int64 // keys to choose from in each database and all before it
 	credit    int     // steps that may still use that count
 	countedMs int64   // when it was made
-	swept     int     // group of a database whose tickets were looked at last
+	swept     int     // group of a database whose timers were looked at last
 }
 
 // Limited reports whether there is a limit.
@@ -138,7 +138,7 @@ func (k *Maintainer) CheckMemory() {
 // after having evicted what it may. The caller holds no lock.
 func (k *Maintainer) OutOfMemory(s *command.Session, args [][]byte) bool {
 	if s.Replays() {
-		return false // a log or a master decides for itself
+		return false // an AOF or a master decides for itself
 	}
 	ev := &k.evictor
 	ev.take(args)
@@ -149,7 +149,7 @@ func (k *Maintainer) OutOfMemory(s *command.Session, args [][]byte) bool {
 }
 
 // WasFull reports whether a command of a script is to be refused. It evicts nothing, as the script
-// holds locks: what counts is whether OutOfMemory found room before the script took them.
+// holds locks: what counts is whether OutOfMemory found headroom before the script took them.
 func (k *Maintainer) WasFull(args [][]byte) bool {
 	k.evictor.take(args)
 	return k.evictor.full
@@ -165,7 +165,7 @@ func (ev *evictor) take(args [][]byte) {
 	ev.brought += size
 }
 
-// makeHeadroom evicts keys while memory is short, if it may, and sets the room that
+// makeHeadroom evicts keys while memory is short, if it may, and sets the headroom that
 // there is and whether writers have to wait.
 func (ev *evictor) makeHeadroom() {
 	if !ev.behind { // a request that waits has paid at its first attempt
@@ -257,7 +257,7 @@ func (ev *evictor) relieve(end int64) (more bool) {
 	return !ev.full && ev.headroom <= 0
 }
 
-// evict removes keys until missing bytes and some room are freed, nothing is left
+// evict removes keys until missing bytes and some headroom are freed, nothing is left
 // to remove, or the clock shows end.
 func (ev *evictor) evict(missing, end int64) {
 	ev.k.host.BeginInternal()
@@ -299,7 +299,7 @@ func (ev *evictor) evictStep(want int64) (done bool) {
 	}
 	ev.full = ev.limit.Policy == NoEviction || !ev.hasKeys()
 	if ev.full {
-		// The last to go are tickets of keys that are gone.
+		// The last to go are timers of keys that are gone.
 		for n := 0; ev.full && ev.sweep(ev.s.ks.DBCount()*keyspace.GroupCount, 0); n++ {
 			ev.full = n < sweepSteps
 		}
@@ -533,7 +533,7 @@ func (ev *evictor) evictRandom() (freed int64) {
 	return freed
 }
 
-// remove evicts a key whose shard is locked, or expires it if it is due and nobody else
+// remove evicts a key whose shard is locked, or expires it if it has expired and nobody else
 // says when keys have expired, and returns the bytes freed, or unknownSize.
 func (ev *evictor) remove(db *keyspace.DB, k keyspace.Key, e keyspace.Entry) (freed int64) {
 	if ev.s.ks.Pins.Has(k) || db.Protects(e.Rec) {
@@ -556,7 +556,7 @@ func (ev *evictor) remove(db *keyspace.DB, k keyspace.Key, e keyspace.Entry) (fr
 	return freed
 }
 
-// sweep drops tickets of keys that went, of one group after the other, when there
+// sweep drops timers of keys that went, of one group after the other, when there
 // are more than minded. It reports whether it found any to drop.
 func (ev *evictor) sweep(groups int, minded int64) (found bool) {
 	ks := ev.s.ks

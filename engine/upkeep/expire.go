@@ -10,22 +10,22 @@ import (
 	"kvorum/data/mem"
 )
 
-// Expiry finds due keys in the timer wheels of the keyspace. The keepers take turns: each one looks at the
+// Expiry finds expired keys in the timer wheels of the keyspace. The maintainers take turns: each one looks at the
 // next wheel that nobody has looked at, and at as many wheels as the others. So every wheel has its turn,
-// also when keepers come and go.
+// also when maintainers come and go.
 
 const (
 	lagBusyMs  = 500 // lag of expiry that counts as backlog
-	expiredMax = 32  // tickets taken at a time
-	hintMax    = 16  // tickets whose memory accesses overlap
-	fieldsMax  = 64  // fields of a hash removed at a time: its ticket comes again
+	expiredMax = 32  // timers taken at a time
+	hintMax    = 16  // timers whose memory accesses overlap
+	fieldsMax  = 64  // fields of a hash removed at a time: its timer comes again
 )
 
-// expiry is the state of expiry that keepers share.
+// expiry is the state of expiry that maintainers share.
 type expiry struct {
 	on    atomic.Bool
-	lagMs atomic.Int64  // age of the oldest due ticket at the last look
-	turn  atomic.Uint32 // counts the wheels that keepers have looked at
+	lagMs atomic.Int64  // age of the oldest due timer at the last check
+	turn  atomic.Uint32 // counts the wheels that maintainers have looked at
 }
 
 // SetActiveExpire turns background expiry on or off, as DEBUG
@@ -33,10 +33,10 @@ type expiry struct {
 func (s *Shared) SetActiveExpire(on bool) { s.expiry.on.Store(on) }
 
 // ExpireLagMs returns the age of the oldest key that was waiting to be expired
-// at the last look, in milliseconds.
+// at the last check, in milliseconds.
 func (s *Shared) ExpireLagMs() int64 { return s.expiry.lagMs.Load() }
 
-// expirer is a keeper's part of expiry.
+// expirer is a maintainer's part of expiry.
 type expirer struct {
 	k *Maintainer
 	s *Shared
@@ -44,15 +44,15 @@ type expirer struct {
 	nextNs int64 // when the wheels are looked at next
 	wheel  int   // number of the wheel that is looked at
 	left   int   // wheels to look at after this one
-	busy   bool  // the last look left due tickets behind
+	busy   bool  // the last check left due timers behind
 	timers [expiredMax]wheel.Timer
 
 	overtime    overtime
 	ownOvertime overtime // of expireOwn
-	ownBusy     bool     // the last slice of expireOwn left due keys behind
+	ownBusy     bool     // the last slice of expireOwn left expired keys behind
 }
 
-// volatile reports whether any key, or a field, has a due time.
+// volatile reports whether any key, or a field, has an expiry time.
 func (x *expirer) volatile() bool {
 	for i := range x.s.ks.DBCount() {
 		if db := x.s.ks.DB(i); db.VolatileLen() > 0 || db.HasFieldTimers() {
@@ -62,12 +62,12 @@ func (x *expirer) volatile() bool {
 	return false
 }
 
-// quietNs returns for how long no key is to be deleted here, at most until the next beat of the quiet keepers. own says
+// quietNs returns for how long no key is to be deleted here, at most until the next beat of the quiet maintainers. own says
 // that clients of a replica change its data.
 func (x *expirer) quietNs(own bool) int64 {
 	limit := x.s.clock.UntilBeat(QuietNs)
 	if limit < ExpireNs {
-		limit += QuietNs // the keeper has woken a little early, or has just become quiet
+		limit += QuietNs // the maintainer has woken a little early, or has just become quiet
 	}
 	if own && x.s.own.count.Load() > 0 {
 		return min(limit, IdleNs)
@@ -84,10 +84,10 @@ func (x *expirer) quietNs(own bool) int64 {
 	return rest * clock.NsPerMs
 }
 
-// expires reports whether keys that are due are deleted now.
+// expires reports whether expired keys are deleted now.
 func (x *expirer) expires() bool { return x.s.expiry.on.Load() && !x.k.ctx.KeepExpired }
 
-// expire does removeExpired if it is time, measures it, and returns its lag. Where no keys are deleted, as on a replica, stale tickets
+// expire does removeExpired if it is time, measures it, and returns its lag. Where no keys are deleted, as on a replica, stale timers
 // are still swept.
 func (x *expirer) expire(nowNs, end int64) (lagMs int64) {
 	if nowNs < x.nextNs && !x.busy {
@@ -107,7 +107,7 @@ func (x *expirer) expire(nowNs, end int64) (lagMs int64) {
 	return lagMs
 }
 
-// removeExpired removes keys that are due in the keeper's share of the wheels until
+// removeExpired removes expired keys in the maintainer's share of the wheels until
 // the slice ends, and returns the lag in milliseconds.
 func (x *expirer) removeExpired(nowNs, end int64) (lagMs int64) {
 	x.k.host.BeginInternal()
@@ -144,7 +144,7 @@ func (x *expirer) expireGroup(db *keyspace.DB, group int, end int64) (lagMs int6
 		n, lag := db.TakeExpired(group, x.k.ctx.Now, x.timers[:])
 		lagMs = max(lagMs, lag)
 		if n == 0 && lag == 0 {
-			break // 0 tickets with a lag: the wheel is still sorting, ask again
+			break // 0 timers with a lag: the wheel is still sorting, ask again
 		}
 		prefetchTimers(db, x.timers[:n])
 		fields := x.k.ctx.St.ExpiredFields
@@ -175,7 +175,7 @@ func (x *expirer) fire(db *keyspace.DB, t wheel.Timer) {
 	x.k.host.UnlockShard(shard)
 }
 
-// prefetchTimers prefetches the buckets and records of tickets.
+// prefetchTimers prefetches the buckets and records of timers.
 func prefetchTimers(db *keyspace.DB, timers []wheel.Timer) {
 	var hints [hintMax]table.Hint
 	var addrs [hintMax]uintptr

@@ -6,7 +6,7 @@ import (
 	"kvorum/base/clock"
 )
 
-// The limit of memory. Two figures are held against it:
+// The limit of memory. Two amounts are held against it:
 //
 //	used      bytes of live blocks + what the server told of the rest: the live Go
 //	          heap with the buffers of clients. This is used_memory, and it must
@@ -14,7 +14,7 @@ import (
 //	resident  bytes of the spans that blocks lie in + what is resident besides,
 //	          as far as more than free pages. It may exceed the limit by slack.
 //
-// Evicting a key lowers the first figure at once, the second only when a span
+// Evicting a key lowers the first amount at once, the second only when a span
 // becomes empty. So while the second is too large compaction works harder, and
 // used is held a little lower (trim) to leave holes that pay for its copying; if it
 // were kept as high as the limit, spans of another size of values could only be had
@@ -105,7 +105,7 @@ type pressure struct {
 // NoteMemory tells the engine what the process takes besides the keyspace: bytes in
 // use (the live Go heap without what Hooks.ClientBytes counts), and bytes resident in neither the keyspace's spans nor
 // free pages, both without what an empty server takes. The latter corrects for pages of spans that were never touched, and
-// may be negative. apart is what the limit is not about: the stream that waits for
+// may be negative. notCounted is what the limit is not about: the stream that waits for
 // replicas, for evictions would only make it longer. Any goroutine may call it; a few
 // times per second will do.
 func (s *Shared) NoteMemory(outside, resident, notCounted int64) {

@@ -8,11 +8,11 @@ import "kvorum/base/clock"
 //   - the pass to which it belongs has taken longer than the pause between two passes, and
 //   - more memory is in use than at any slice's end since then.
 //
-// In overtime the keeper removes two keys for each change that its worker has made since the last slice. So the backlog ends even under
+// In overtime the maintainer removes two keys for each change that its worker has made since the last slice. So the backlog ends even under
 // a load that never pauses. Readers cause no overtime, nor do keys that expire all at once while the memory in use falls.
 
 const (
-	// owedPerChange is the keys or fields that a keeper removes in overtime for each change.
+	// owedPerChange is the keys or fields that a maintainer removes in overtime for each change.
 	owedPerChange = 2
 	// Overtime lasts at most overtimeFactor times as long as the round before it, and overtimeNsMax. One quick command, such as FLUSHDB,
 	// may count as millions of changes.

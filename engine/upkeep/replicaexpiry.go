@@ -10,12 +10,12 @@ import (
 
 // A replica whose clients may write: keys that expire by a client's wish, not by the
 // master's, are in no stream, so nobody else will delete them. They are remembered, and
-// deleted here when they are due.
+// deleted here when they have expired.
 
 const (
 	ownSampleSize = 64      // remembered keys in one sample
 	ownFew        = 16      // sampling goes on until fewer keys of a sample can be forgotten
-	ownMax        = 1 << 22 // most keys that are remembered; further ones are deleted only when a command finds them due
+	ownMax        = 1 << 22 // most keys that are remembered; further ones are deleted only when a command finds them expired
 )
 
 // ownKeys are the keys that expire by the wish of a replica's clients.
@@ -30,7 +30,7 @@ type ownKey struct {
 	key string
 }
 
-// forget empties the set after a promotion: a master deletes all keys that are due.
+// forget empties the set after a promotion: a master deletes all expired keys.
 func (o *ownKeys) forget() {
 	if o.count.Load() == 0 {
 		return
@@ -45,7 +45,7 @@ func (o *ownKeys) forget() {
 // COMPAT: repl-own-keys: each such key is counted.
 func (s *Shared) OwnExpiring() int64 { return s.own.count.Load() }
 
-// NoteOwn remembers the keys of the running command that have a due time now. The locks
+// NoteOwn remembers the keys of the running command that have an expiry time now. The locks
 // of the keys are held.
 func (k *Maintainer) NoteOwn() {
 	c := k.ctx
@@ -70,7 +70,7 @@ func (k *Maintainer) NoteOwn() {
 	}
 }
 
-// expireOwn samples the remembered keys until the slice ends, or until few of them are due.
+// expireOwn samples the remembered keys until the slice ends, or until few of them have expired.
 func (x *expirer) expireOwn(end int64) {
 	x.ownOvertime.begin(end, x.ownBusy)
 	x.ownBusy = false
@@ -87,7 +87,7 @@ func (x *expirer) expireOwn(end int64) {
 	}
 }
 
-// sampleOwn deletes the keys of a sample that are due, and forgets them and those that do not expire any more.
+// sampleOwn deletes the keys of a sample that have expired, and forgets them and those that do not expire any more.
 func (x *expirer) sampleOwn() (forgotten int) {
 	own := &x.s.own
 	var list [ownSampleSize]ownKey
@@ -117,7 +117,7 @@ func (x *expirer) sampleOwn() (forgotten int) {
 	return forgotten
 }
 
-// expireOne deletes a key if it is due, and reports whether it need not be remembered.
+// expireOne deletes a key if it has expired, and reports whether it need not be remembered.
 func (x *expirer) expireOne(o *ownKey) (done bool) {
 	db, k := x.s.ks.DB(o.db), x.s.ks.Key([]byte(o.key))
 	shard := keyspace.ShardOf(k.Hash)

@@ -35,7 +35,7 @@ const (
 	// A client that must take an excess back has stepsMax steps, and earns another one with each bytesPerStepEarned that it frees.
 	bytesPerStepEarned = 64
 
-	// replayCheckBytes is how many bytes replayed commands may bring between two looks at the memory in use.
+	// replayCheckBytes is how many bytes replayed commands may bring between two checks of the memory in use.
 	replayCheckBytes = 16 << 10
 )
 
@@ -85,7 +85,7 @@ func (k *Maintainer) squeezeForClient(missing, holes int64, first bool, end int6
 	return s.squeeze(l, &k.compressor.Compressor, job)
 }
 
-// MakeFit precedes RESTORE, and a write of a log or a master, which is neither refused nor makes room by eviction. It compresses values if
+// MakeFit precedes RESTORE, and a write of an AOF or a master, which is neither refused nor frees memory by eviction. It compresses values if
 // memory is getting short. The caller holds no lock.
 func (k *Maintainer) MakeFit(args [][]byte) {
 	co := &k.compressor

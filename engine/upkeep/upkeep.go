@@ -1,11 +1,11 @@
 // Package upkeep does what happens to keys without a command that asks for it: keys that
-// are due expire, keys are evicted when memory is short, flushed data are freed, idle
-// values are compressed, and records are moved together. Each executing goroutine has a Keeper, which works in short
+// are past their TTL expire, keys are evicted when memory is short, flushed data are freed, idle
+// values are compressed, and records are moved together. Each executing goroutine has a Maintainer, which works in short
 // slices between batches and evicts before commands that need memory; Shared is what the
-// keepers of all goroutines have in common.
+// maintainers of all goroutines have in common.
 //
-// U1: a Keeper belongs to one goroutine, which is in a batch and holds no lock when it calls.
-// U2: a Keeper holds one shard's lock at a time. U3: no slice is longer than its end plus one
+// U1: a Maintainer belongs to one goroutine, which is in a batch and holds no lock when it calls.
+// U2: a Maintainer holds one shard's lock at a time. U3: no slice is longer than its end plus one
 // step, whatever there is to do, except where writers outrun expiry (overtime.go).
 //
 // The package must not execute commands or write to the feed: what it changes goes through the
@@ -29,13 +29,13 @@ const (
 	SliceNs    = 50_000        // length of a slice
 	IdleNs     = 100_000_000   // pause when there is nothing to do
 	QuietNs    = 1_000_000_000 // pause when there is nothing to do and no client has sent anything but heartbeats for a while
-	ExpireNs   = 50_000_000    // between looks at the wheels
+	ExpireNs   = 50_000_000    // between polls of the wheels
 	restNs     = 500_000       // pause between two slices; slices take a tenth of the processor
 	restBusyNs = 150_000       // pause between two slices with a backlog; slices take a third of the processor
 	catchUpNs  = 10_000_000    // after so long without a request on any loop, lazy free goes on without pauses
 
-	clearBudget = 32 // buckets freed between looks at the clock
-	sweepBudget = 64 // tickets swept between looks at the clock
+	clearBudget = 32 // buckets freed between checks of the clock
+	sweepBudget = 64 // timers swept between checks of the clock
 )
 
 // Names of the latency monitor's events about background work.
@@ -53,7 +53,7 @@ type Hooks struct {
 	ClientExcess func() int64
 }
 
-// Shared is what the keepers of all goroutines have in common. Any goroutine may call its
+// Shared is what the maintainers of all goroutines have in common. Any goroutine may call its
 // methods.
 type Shared struct {
 	ks       *keyspace.Keyspace
@@ -66,11 +66,11 @@ type Shared struct {
 	compression compression
 	expiry      expiry
 	own         ownKeys      // keys that clients wrote on a replica with replica-read-only no
-	maintainers atomic.Int32 // keepers that do slices
+	maintainers atomic.Int32 // maintainers that do slices
 	requestsNs  atomic.Int64 // see NoteRequests
 }
 
-// New returns what the keepers of a keyspace share. cached is the registry of clients that cache,
+// New returns what the maintainers of a keyspace share. cached is the registry of clients that cache,
 // whose memory counts.
 func New(ks *keyspace.Keyspace, c clock.Clock, cached *tracking.Registry, hooks Hooks) *Shared {
 	s := &Shared{ks: ks, clock: c, tracking: cached, hooks: hooks}
@@ -78,7 +78,7 @@ func New(ks *keyspace.Keyspace, c clock.Clock, cached *tracking.Registry, hooks 
 	return s
 }
 
-// Host is the worker that a Keeper belongs to.
+// Host is the worker that a Maintainer belongs to.
 type Host interface {
 	// BeginInternal makes the worker's context fit for work of no client.
 	BeginInternal()
@@ -89,12 +89,12 @@ type Host interface {
 	LimitChanged() bool
 	// Sample tells the latency monitor how many clock ticks something has taken.
 	Sample(event string, ticks int64)
-	// CommandBegins tells that the next command begins at a time of the tick clock, as the keeper has
+	// CommandBegins tells that the next command begins at a time of the tick clock, as the maintainer has
 	// worked until then.
 	CommandBegins(ticks int64)
 }
 
-// Counts are a keeper's statistics.
+// Counts are a maintainer's statistics.
 type Counts struct {
 	ExpireTicks  uint64 // clock ticks spent in expiry and in compaction
 	CompactTicks uint64
@@ -116,7 +116,7 @@ type Maintainer struct {
 	compressor compressor
 }
 
-// Init prepares a keeper. ctx is the context of its worker, counts is where it counts, and dirty is
+// Init prepares a maintainer. ctx is the context of its worker, counts is where it counts, and dirty is
 // where the worker counts its changes to the data.
 func (k *Maintainer) Init(s *Shared, host Host, ctx *command.Ctx, counts *Counts, dirty *uint64) {
 	*k = Maintainer{s: s, host: host, ctx: ctx, counts: counts, dirty: dirty}
@@ -125,7 +125,7 @@ func (k *Maintainer) Init(s *Shared, host Host, ctx *command.Ctx, counts *Counts
 	ctx.Pressure = k
 }
 
-// Leave says that the keeper does no more slices.
+// Leave says that the maintainer does no more slices.
 func (k *Maintainer) Leave() {
 	if k.joined {
 		k.joined = false
@@ -140,7 +140,7 @@ func (s *Shared) NoteRequests(nowNs int64) {
 	}
 }
 
-// Slice does background work until the tick clock shows end, and returns how long the keeper may
+// Slice does background work until the tick clock shows end, and returns how long the maintainer may
 // rest. nowNs is a monotonic time. own says that clients of a replica change its data, quiet that the worker has not
 // served anybody for a while.
 func (k *Maintainer) Slice(nowNs, end int64, own, quiet bool) (idleNs int64) {
@@ -173,7 +173,7 @@ func (k *Maintainer) Slice(nowNs, end int64, own, quiet bool) (idleNs int64) {
 	case busy || expiring || sweeps:
 		return restNs
 	case quiet:
-		k.Leave() // other keepers take its share of the wheels
+		k.Leave() // other maintainers take its share of the wheels
 		return max(x.quietNs(own), ExpireNs)
 	case x.nextNs > nowNs && x.volatile():
 		return x.nextNs - nowNs

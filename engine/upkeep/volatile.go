@@ -7,16 +7,16 @@ import (
 )
 
 // Samples for the volatile policies where few keys have a TTL. A search of the tables would pass many permanent keys for each candidate.
-// The expiry wheels have a ticket for every key with a TTL, so they serve as the index of these keys, at no cost in memory.
+// The expiry wheels have a timer for every key with a TTL, so they serve as the index of these keys, at no cost in memory.
 //
 // A wheel has no random access, and neighbours in it have about the same age. So a worker takes a sample from all over the wheel in one
-// walk, and then draws from that in random order. A ticket is only a hash: if its key is gone, the draw finds nothing.
+// walk, and then draws from that in random order. A timer is only a hash: if its key is gone, the draw finds nothing.
 
 const (
-	// sparseShare says when tickets are used: less than this part of a group's keys has a TTL. Looking a ticket up costs about as
+	// sparseShare says when timers are used: less than this part of a group's keys has a TTL. Looking a timer up costs about as
 	// much as passing so many keys in a table.
 	sparseShare = 6
-	// timerSampleSize is the number of tickets that share the cost of a walk.
+	// timerSampleSize is the number of timers that share the cost of a walk.
 	timerSampleSize = 256
 	// walkedTimersMax is the size of the largest wheel that is walked: about 2,000 blocks, under the wheel's lock.
 	walkedTimersMax = 128 << 10
@@ -28,7 +28,7 @@ type timerSample struct {
 	n      int
 }
 
-// drawTimers returns up to want random tickets of a group, borrowed until the next draw. It returns none if the policy's
+// drawTimers returns up to want random timers of a group, borrowed until the next draw. It returns none if the policy's
 // candidates are better found in the tables.
 func (ev *evictor) drawTimers(db *keyspace.DB, group, want int) []wheel.Timer {
 	if !ev.limit.Policy.volatile() {
@@ -44,8 +44,8 @@ func (ev *evictor) drawTimers(db *keyspace.DB, group, want int) []wheel.Timer {
 	}
 	s, rng := &of.timers[group], ev.k.ctx.Rng
 	if s.n == 0 {
-		db.SweepBeyond(group, timerSampleSize, 0) // evicted keys leave their tickets behind
-		// Permanent keys can have tickets too, for their fields or from a former TTL. If most do, the wheel is no help.
+		db.SweepBeyond(group, timerSampleSize, 0) // evicted keys leave their timers behind
+		// Permanent keys can have timers too, for their fields or from a former TTL. If most do, the wheel is no help.
 		s.n = db.SampleTimers(group, min(int(keys)/2, walkedTimersMax), rng.Uint32(), s.timers[:])
 	}
 	end := s.n
@@ -57,7 +57,7 @@ func (ev *evictor) drawTimers(db *keyspace.DB, group, want int) []wheel.Timer {
 	return s.timers[s.n:end]
 }
 
-// offerTimers offers the keys of tickets to the pool, and returns how many there are.
+// offerTimers offers the keys of timers to the pool, and returns how many there are.
 func (ev *evictor) offerTimers(db *keyspace.DB, timers []wheel.Timer) (found int) {
 	prefetchTimers(db, timers)
 	for _, t := range timers {
@@ -72,7 +72,7 @@ func (ev *evictor) offerTimers(db *keyspace.DB, timers []wheel.Timer) (found int
 	return found
 }
 
-// evictTimer removes the key of a ticket and returns the bytes freed, 0 if there is none.
+// evictTimer removes the key of a timer and returns the bytes freed, 0 if there is none.
 func (ev *evictor) evictTimer(db *keyspace.DB, t wheel.Timer) (freed int64) {
 	shard := keyspace.TimerShard(t)
 	ev.k.host.LockShard(shard)

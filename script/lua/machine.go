@@ -190,7 +190,7 @@ func (t *Thread) ReserveIndex(tab *Table, i int) error {
 	return t.reserveDoubling(tab)
 }
 
-// reserveDoubling is called before a table gets a new key. A table doubles in one step, so a look at the memory after the step
+// reserveDoubling is called before a table gets a new key. A table doubles in one step, so a check of the memory after the step
 // would come too late.
 func (t *Thread) reserveDoubling(tab *Table) error {
 	size := len(tab.array)*int(unsafe.Sizeof(Value{})) + len(tab.nodes)*int(unsafe.Sizeof(node{}))

@@ -2,7 +2,7 @@
 // bytes in off-heap nodes of 1 KB, and finds the position of an entry, or the entry at
 // a position, in O(log n).
 //
-//	node:  | kind 1 | room of a leaf 1 | number of entries 2 | unused 12 | entries |
+//	node:  | kind 1 | capacity of a leaf 1 | number of entries 2 | unused 12 | entries |
 //	leaf:  63 x | first word 8 | second word 8 |
 //	inner: 31 x | child 8 | weight of the child's subtree 8 | first entry of the subtree 16 |
 //
@@ -45,8 +45,8 @@ const (
 	innerFirst = 16                                   // offset of the subtree's first entry in it
 	leafMax    = (nodeSize - headerSize) / leafEntry  // entries of a leaf, at most
 	innerMax   = (nodeSize - headerSize) / innerEntry // entries of an inner node, at most
-	leafMin    = 3                                    // room of the first leaf of a tree
-	mergeShare = 3                                    // a node below 1/mergeShare of its room is merged
+	leafMin    = 3                                    // capacity of the first leaf of a tree
+	mergeShare = 3                                    // a node below 1/mergeShare of its capacity is merged
 	heightMax  = 12                                   // levels of a tree, at most
 
 	kindOffset     = 0 // offsets in the header of a node

@@ -20,7 +20,7 @@ const (
 // how many of the n entries are left for the caller.
 //
 // Strings are copied in whole words, without a call. So some bytes after the string are
-// copied too; they land in the free room of b, where the next reply overwrites them or
+// copied too; they land in the free space of b, where the next reply overwrites them or
 // nobody reads them. A loop over the words took twice the time, and so did slices with
 // their bounds checks.
 func AppendBulks(b, lp []byte, p, n int) (replies []byte, next, left int) {

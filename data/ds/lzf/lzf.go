@@ -68,7 +68,7 @@ func (p *Packer) Append(dst, src []byte, sizeMax int) (out []byte, ok bool) {
 	start := len(dst)
 	dst = slices.Grow(dst, max(min(sizeMax, literalSize(len(src))), 0)+overwriteMax)
 	space := dst[start:cap(dst)]
-	at, literal := 0, 0 // room[:at] is the packed form of src[:literal]
+	at, literal := 0, 0 // space[:at] is the packed form of src[:literal]
 	for {
 		i, back := p.find(src, literal, base)
 		if back == 0 {
@@ -133,7 +133,7 @@ func matchLen(src []byte, ref, i int) int {
 // literalSize returns how many packed bytes the literals of n bytes take.
 func literalSize(n int) int { return n + (n+literalMax-1)/literalMax }
 
-// putLiterals writes the literals of src[from:to] to room[at:] and returns the offset
+// putLiterals writes the literals of src[from:to] to space[at:] and returns the offset
 // after them. It copies whole words, so it may overwrite some bytes after the literals.
 func putLiterals(space []byte, at int, src []byte, from, to int) int {
 	for from < to {
@@ -150,7 +150,7 @@ func putLiterals(space []byte, at int, src []byte, from, to int) int {
 	return at
 }
 
-// putCopy writes a copy of n bytes with the given offset field to room[at:] and returns
+// putCopy writes a copy of n bytes with the given offset field to space[at:] and returns
 // the offset after it.
 func putCopy(space []byte, at, offset, n int) int {
 	space = space[at : at+copyItem]

@@ -58,7 +58,7 @@ func (t *Table) Collect(i int, dst []mem.Handle) []mem.Handle {
 	return dst
 }
 
-// CollectVisits is Gather, and it also clears the flag Visited of the gathered records: for
+// CollectVisits is Collect, and it also clears the flag Visited of the collected records: for
 // each record whose flag was set it sets a bit in bits, bit n for record n of dst. The
 // capacity of dst must be at most 32.
 func (t *Table) CollectVisits(i int, dst []mem.Handle, bits uint32) ([]mem.Handle, uint32) {

@@ -33,7 +33,7 @@ func BenchmarkAdd(b *testing.B) {
 	}
 }
 
-// BenchmarkTake measures how long it takes to hand out a ticket, without cascades.
+// BenchmarkTake measures how long it takes to hand out a timer, without cascades.
 func BenchmarkTake(b *testing.B) {
 	w := New(mem.NewArena(), 0)
 	var dst [64]Timer
@@ -70,9 +70,9 @@ func BenchmarkSweep(b *testing.B) {
 	}
 }
 
-// BenchmarkHour adds 10 million tickets that are due within an hour, and lets them come out
-// tick by tick. It reports the time per ticket with all cascades, the time of single calls,
-// and the memory per ticket.
+// BenchmarkHour adds 10 million timers that are due within an hour, and lets them come out
+// tick by tick. It reports the time per timer with all cascades, the time of single calls,
+// and the memory per timer.
 func BenchmarkHour(b *testing.B) {
 	const timers = 10_000_000
 	for range b.N {
@@ -101,7 +101,7 @@ func BenchmarkHour(b *testing.B) {
 		}
 		b.StopTimer()
 		if out != timers {
-			b.Fatalf("%d tickets came out", out)
+			b.Fatalf("%d timers came out", out)
 		}
 		slices.Sort(costs)
 		for _, q := range []struct {

@@ -2,28 +2,28 @@ package wheel
 
 import "kvorum/data/mem"
 
-// blockRef refers to a block of tickets and tells how full the block is. It stands in a
+// blockRef refers to a block of timers and tells how full the block is. It stands in a
 // slot, or as the link in the block before; 0 means no block.
 //
-//	| unused 14 | class 2 | room 8 | handle 40 |
+//	| unused 14 | class 2 | free 8 | handle 40 |
 //
 // A block has 64 << class bytes. Only the last block of a chain may be smaller than 512
-// bytes: this saves memory, since most slots hold few tickets. Room is the number of free
-// places. Word 0 of a block is the link to the next block, words room+1 .. capacity hold
-// tickets: a block is filled from its end. So push writes a ticket to word room without
-// knowing the size of the block. If room is 0, the block is full or there is no block.
+// bytes: this saves memory, since most slots hold few timers. free is the number of free
+// places. Word 0 of a block is the link to the next block, words free+1 .. capacity hold
+// timers: a block is filled from its end. So push writes a timer to word free without
+// knowing the size of the block. If free is 0, the block is full or there is no block.
 type blockRef uint64
 
 const (
 	freeShift  = mem.HandleBits
-	freeOne    = 1 << freeShift // subtracting it from a blockRef makes room one less
+	freeOne    = 1 << freeShift // subtracting it from a blockRef makes free one less
 	freeMask   = 1<<8 - 1
 	classShift = freeShift + 8
 	classTop   = 3 // class of the largest blocks, 512 bytes
 
-	timerSize     = 8                                // bytes of a ticket
+	timerSize     = 8                                // bytes of a timer
 	blockMin      = 64                               // bytes of the smallest block
-	largeCapacity = blockMin<<classTop/timerSize - 1 // tickets of the largest block
+	largeCapacity = blockMin<<classTop/timerSize - 1 // timers of the largest block
 )
 
 func (e blockRef) handle() mem.Handle { return mem.Handle(e & (1<<mem.HandleBits - 1)) }
@@ -37,7 +37,7 @@ func (e blockRef) withFree(free int) blockRef {
 	return e&^(freeMask<<freeShift) | blockRef(free)<<freeShift
 }
 
-// put adds the ticket t, due at tick, to its slot of r, or to the late tickets if the cursor
+// put adds the timer t, due at tick, to its slot of r, or to the late timers if the cursor
 // of r has passed tick.
 func (w *Wheel) put(r *rings, tick uint64, t Timer) {
 	if tick < r.pos {
@@ -65,7 +65,7 @@ func (w *Wheel) put(r *rings, tick uint64, t Timer) {
 	w.push(p, t)
 }
 
-// push adds the ticket t to the chain at p.
+// push adds the timer t to the chain at p.
 func (w *Wheel) push(p *blockRef, t Timer) {
 	e := *p
 	free := e.free()
@@ -99,7 +99,7 @@ func (w *Wheel) newBlock(class int, next blockRef) blockRef {
 	return e.withFree(e.capacity())
 }
 
-// resize moves the tickets of e, which must be the last block of its chain, to a block of
+// resize moves the timers of e, which must be the last block of its chain, to a block of
 // another class, and returns this block.
 func (w *Wheel) resize(e blockRef, class int) blockRef {
 	size := e.len() * timerSize
@@ -113,7 +113,7 @@ func (w *Wheel) resize(e blockRef, class int) blockRef {
 	return to
 }
 
-// pop takes one ticket from the chain at p, which must not be empty. The caller must update
+// pop takes one timer from the chain at p, which must not be empty. The caller must update
 // w.count.
 func (w *Wheel) pop(p *blockRef) Timer {
 	e := *p
@@ -127,7 +127,7 @@ func (w *Wheel) pop(p *blockRef) Timer {
 	return t
 }
 
-// take moves tickets from the chain at p to dst until the chain is empty or dst is full. It
+// take moves timers from the chain at p to dst until the chain is empty or dst is full. It
 // returns their number.
 func (w *Wheel) take(p *blockRef, dst []Timer) (n int) {
 	e := *p

@@ -2,12 +2,12 @@ package wheel
 
 import "bytes"
 
-// denseFrom is the number of tickets from which a wheel's halves get a place for every slot. That takes 2 KB for each, which is too much
-// for a server with thousands of wheels that hold a few tickets.
+// denseFrom is the number of timers from which a wheel's halves get a place for every slot. That takes 2 KB for each, which is too much
+// for a server with thousands of wheels that hold a few timers.
 const denseFrom = 128
 
-// half is one round of a level: 256 slots, each a chain of blocks of tickets. The bits of the tick that belong to the level choose the
-// slot. A sparse half has places only for slots that hold tickets, or did so lately. A dense half stays dense.
+// half is one round of a level: 256 slots, each a chain of blocks of timers. The bits of the tick that belong to the level choose the
+// slot. A sparse half has places only for slots that hold timers, or did so lately. A dense half stays dense.
 type half struct {
 	chains []blockRef // dense: by slot
 	slots  []uint8    // sparse: the slot of each of the chains, fewer than denseFrom
@@ -26,7 +26,7 @@ func (h *half) find(slot int) *blockRef {
 	return nil
 }
 
-// place is find for a sparse half that gets a ticket: it makes a place if there is none. tickets is the count of the wheel.
+// place is find for a sparse half that gets a timer: it makes a place if there is none. timers is the count of the wheel.
 func (h *half) place(slot, timers int) *blockRef {
 	if timers >= denseFrom {
 		all := make([]blockRef, slotCount)
@@ -49,7 +49,7 @@ func (h *half) place(slot, timers int) *blockRef {
 	return &h.chains[len(h.chains)-1]
 }
 
-// vacate notes that a slot has lost its last ticket. A sparse half is dropped when it is empty.
+// vacate notes that a slot has lost its last timer. A sparse half is dropped when it is empty.
 func (r *rings) vacate(half, slot int) {
 	r.used[half].clear(slot)
 	if !r.halves[half].dense() && r.used[half].empty() {

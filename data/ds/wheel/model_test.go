@@ -11,7 +11,7 @@ import (
 	"kvorum/internal/seed"
 )
 
-// held is what the model knows of one ticket.
+// held is what the model knows of one timer.
 type held struct {
 	deadline uint64
 	early    bool // may come before it is due: too far ahead, or the clock went back
@@ -19,17 +19,17 @@ type held struct {
 	seen     bool // was visited by the pass
 }
 
-// checkedWheel is a wheel and its model: a map of the tickets that the wheel should hold. The
-// hash of a ticket is its number.
+// checkedWheel is a wheel and its model: a map of the timers that the wheel should hold. The
+// hash of a timer is its number.
 type checkedWheel struct {
 	t       testing.TB
 	w       *Wheel
 	arena   *mem.Arena
-	held    map[uint64]*held // by ticket number
-	number  uint64           // number of the newest ticket
+	held    map[uint64]*held // by timer number
+	number  uint64           // number of the newest timer
 	now     uint64           // time of the clock
 	latest  uint64           // the highest now so far
-	renewed int              // number of tickets that came early and were added again
+	renewed int              // number of timers that came early and were added again
 	inPass  bool             // a pass of Sweep is under way
 	buf     []Timer
 }
@@ -60,7 +60,7 @@ func (m *checkedWheel) file(number uint64, h *held) {
 	m.w.Add(h.deadline, number)
 }
 
-// setNow sets the clock. If the clock goes back, tickets that were due before may come early.
+// setNow sets the clock. If the clock goes back, timers that were due before may come early.
 func (m *checkedWheel) setNow(now uint64) {
 	parks := now>>levelBits < m.w.main.base
 	if now < m.now {
@@ -74,7 +74,7 @@ func (m *checkedWheel) setNow(now uint64) {
 	m.latest = max(m.latest, now)
 }
 
-// takeExpired calls Due once, with room for n tickets, and checks each ticket that it returns.
+// takeExpired calls TakeExpired once, with room for n timers, and checks each timer that it returns.
 func (m *checkedWheel) takeExpired(n int) int {
 	if len(m.buf) < n {
 		m.buf = make([]Timer, n)
@@ -83,17 +83,17 @@ func (m *checkedWheel) takeExpired(n int) int {
 	for _, t := range m.buf[:n] {
 		h := m.held[t.Hash()]
 		if h == nil {
-			m.t.Fatalf("ticket %d at %d: not held", t.Hash(), m.now)
+			m.t.Fatalf("timer %d at %d: not held", t.Hash(), m.now)
 		}
 		if t.Tick() != h.deadline&(1<<TickBits-1) {
-			m.t.Fatalf("ticket %d: tick %#x of due %#x", t.Hash(), t.Tick(), h.deadline)
+			m.t.Fatalf("timer %d: tick %#x of due %#x", t.Hash(), t.Tick(), h.deadline)
 		}
 		if h.deadline <= m.now {
 			delete(m.held, t.Hash())
 			continue
 		}
 		if !h.early {
-			m.t.Fatalf("ticket %d due at %d came at %d", t.Hash(), h.deadline, m.now)
+			m.t.Fatalf("timer %d due at %d came at %d", t.Hash(), h.deadline, m.now)
 		}
 		h.old = false
 		m.renewed++
@@ -102,9 +102,9 @@ func (m *checkedWheel) takeExpired(n int) int {
 	return n
 }
 
-// drain calls Due until no ticket is due, with room for n tickets, and checks that the model
-// has no due ticket left. Tickets that are due at this very tick are a backlog only one tick
-// later, and may still be in a slot that Due goes through.
+// drain calls TakeExpired until no timer is due, with room for n timers, and checks that the model
+// has no due timer left. Timers that are due at this very tick are a backlog only one tick
+// later, and may still be in a slot that TakeExpired goes through.
 func (m *checkedWheel) drain(n int) {
 	for calls := 0; m.takeExpired(n) > 0 || m.w.Backlog(m.now+1) > 0; calls++ {
 		if calls > 20*(len(m.held)+1000) {
@@ -113,7 +113,7 @@ func (m *checkedWheel) drain(n int) {
 	}
 	for number, h := range m.held {
 		if h.deadline <= m.now {
-			m.t.Fatalf("ticket %d due at %d still held at %d", number, h.deadline, m.now)
+			m.t.Fatalf("timer %d due at %d still held at %d", number, h.deadline, m.now)
 		}
 	}
 }
@@ -136,7 +136,7 @@ func (m *checkedWheel) check() {
 }
 
 // sweep calls Sweep once. At the end of a pass it checks that the pass has visited every
-// ticket that was in the wheel at its beginning.
+// timer that was in the wheel at its beginning.
 func (m *checkedWheel) sweep(budget int, keep func(number uint64) bool) (done bool) {
 	if !m.inPass {
 		m.inPass = true
@@ -149,7 +149,7 @@ func (m *checkedWheel) sweep(budget int, keep func(number uint64) bool) (done bo
 		visits++
 		h := m.held[t.Hash()]
 		if h == nil {
-			m.t.Fatalf("sweep visits ticket %d, which is not held", t.Hash())
+			m.t.Fatalf("sweep visits timer %d, which is not held", t.Hash())
 		}
 		h.seen = true
 		if !keep(t.Hash()) {
@@ -167,7 +167,7 @@ func (m *checkedWheel) sweep(budget int, keep func(number uint64) bool) (done bo
 	m.inPass = false
 	for number, h := range m.held {
 		if h.old && !h.seen {
-			m.t.Fatalf("ticket %d due at %d was not swept", number, h.deadline)
+			m.t.Fatalf("timer %d due at %d was not swept", number, h.deadline)
 		}
 	}
 	return true
@@ -192,7 +192,7 @@ func (b *bytesOf) distance() uint64 {
 	return (b.next()<<32 | b.next()<<24 | b.next()<<16 | b.next()<<8 | b.next()) & (1<<bits - 1)
 }
 
-// run does the operations that the script chooses, and then checks that all tickets come. If
+// run does the operations that the script chooses, and then checks that all timers come. If
 // back is set, the clock also goes back.
 func (m *checkedWheel) run(script []byte, back bool) {
 	b := bytesOf(script)
@@ -200,12 +200,12 @@ func (m *checkedWheel) run(script []byte, back bool) {
 		switch b.next() % 16 {
 		case 0, 1, 2:
 			m.add(m.now + b.distance())
-		case 3: // many tickets that are due within a short time
+		case 3: // many timers that are due within a short time
 			at, width := m.now+b.distance(), b.next()+1
 			for i := range b.next() * 8 {
 				m.add(at + i%width)
 			}
-		case 4: // a ticket that was due in the past
+		case 4: // a timer that was due in the past
 			m.add(m.now - min(m.now, b.distance()))
 		case 5, 6:
 			m.setNow(m.now + 1)
@@ -245,7 +245,7 @@ func (m *checkedWheel) run(script []byte, back bool) {
 	m.check()
 	for !m.sweep(1000, func(uint64) bool { return true }) {
 	}
-	// All tickets must come in the end, each at its due tick and not before.
+	// All timers must come in the end, each at its deadline and not before.
 	var deadlines []uint64
 	for _, h := range m.held {
 		deadlines = append(deadlines, h.deadline)
@@ -263,7 +263,7 @@ func (m *checkedWheel) run(script []byte, back bool) {
 		}
 	}
 	if len(m.held) > 0 {
-		m.t.Fatalf("%d tickets did not come", len(m.held))
+		m.t.Fatalf("%d timers did not come", len(m.held))
 	}
 	m.check()
 }
@@ -280,7 +280,7 @@ func FuzzModel(f *testing.F) {
 	})
 }
 
-// The wheel must hold and hand out the same tickets as its model, whatever the clock does.
+// The wheel must hold and hand out the same timers as its model, whatever the clock does.
 func TestWheelEqualsModel(t *testing.T) {
 	seeds, length := 300, 600
 	if invariants.Enabled || testing.Short() {

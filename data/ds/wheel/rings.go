@@ -2,7 +2,7 @@ package wheel
 
 import "math/bits"
 
-// bitmap tells which slots of a half have tickets.
+// bitmap tells which slots of a half have timers.
 type bitmap [slotCount / 64]uint64
 
 func (b *bitmap) has(i int) bool { return b[i>>6&3]>>(i&63)&1 != 0 }
@@ -10,7 +10,7 @@ func (b *bitmap) set(i int)      { b[i>>6&3] |= 1 << (i & 63) }
 func (b *bitmap) clear(i int)    { b[i>>6&3] &^= 1 << (i & 63) }
 func (b *bitmap) empty() bool    { return b[0]|b[1]|b[2]|b[3] == 0 }
 
-// next returns the first slot from i on that has tickets, slotCount if there is none.
+// next returns the first slot from i on that has timers, slotCount if there is none.
 func (b *bitmap) next(i int) int {
 	for ; i < slotCount; i = i&^63 + 64 {
 		if rest := b[i>>6&3] >> (i & 63); rest != 0 {
@@ -25,9 +25,9 @@ func (b *bitmap) next(i int) int {
 // even and odd rounds; half 6 is level 3.
 type rings struct {
 	base   uint64            // first window of level 0
-	pos    uint64            // cursor: the next tick whose tickets are handed out
-	halves [halfCount]*half  // nil: the half has no tickets
-	used   [halfCount]bitmap // slots with tickets
+	pos    uint64            // cursor: the next tick whose timers are handed out
+	halves [halfCount]*half  // nil: the half has no timers
+	used   [halfCount]bitmap // slots with timers
 }
 
 func newRings(now uint64) *rings { return &rings{base: baseOf(now), pos: now} }
@@ -40,7 +40,7 @@ func baseOf(now uint64) uint64 {
 	return (now - graceTicks) >> levelBits
 }
 
-// locate returns the half and the slot of a ticket that is due at tick >= pos.
+// locate returns the half and the slot of a timer that is due at tick >= pos.
 func (r *rings) locate(tick uint64) (half, slot int) {
 	window := tick >> levelBits
 	if window-r.base <= 1 {
@@ -108,7 +108,7 @@ func (r *rings) lagsCascade() bool {
 }
 
 // advanceBase gives up the window before that of the cursor, once the cursor is graceTicks
-// into its window. No slot may be overdue.
+// into its window. The cursor must not have reached a slot that is not cascaded.
 func (r *rings) advanceBase() {
 	if r.pos>>levelBits != r.base && r.pos&slotMask >= graceTicks {
 		r.base++
@@ -118,14 +118,14 @@ func (r *rings) advanceBase() {
 // closing tells whether window base+1 begins within closingTicks or has begun.
 func (r *rings) closing() bool { return r.pos+closingTicks >= (r.base+1)<<levelBits }
 
-// next returns the first tick that has tickets, between the cursor and the end of its window.
+// next returns the first tick that has timers, between the cursor and the end of its window.
 func (r *rings) next() (tick uint64, ok bool) {
 	slot := r.used[r.pos>>levelBits&1].next(int(r.pos & slotMask))
 	return r.pos&^slotMask + uint64(slot), slot < slotCount
 }
 
-// nextWindow returns the first window after that of the cursor that may have tickets, or the
-// largest window number if there are no tickets.
+// nextWindow returns the first window after that of the cursor that may have timers, or the
+// largest window number if there are no timers.
 func (r *rings) nextWindow() uint64 {
 	window := ^uint64(0) >> levelBits
 	if r.pos>>levelBits == r.base && !r.used[(r.base+1)&1].empty() {
@@ -146,7 +146,7 @@ func (r *rings) nextWindow() uint64 {
 	return window
 }
 
-// nextPeriod returns the first era, a period of 2^24 ticks, that has tickets in level 3.
+// nextPeriod returns the first period of 2^24 ticks that has timers in level 3.
 func (r *rings) nextPeriod() (period uint64, ok bool) {
 	b := &r.used[halfCount-1]
 	if b.empty() {
@@ -160,8 +160,8 @@ func (r *rings) nextPeriod() (period uint64, ok bool) {
 	return period + (uint64(slot)-period)&slotMask, true
 }
 
-// earliest returns a lower bound of all due ticks: the due tick of the earliest ticket if
-// this ticket is in level 0, else the first tick of its slot. Without tickets it returns the
+// earliest returns a lower bound of all due ticks: the deadline of the earliest timer if
+// this timer is in level 0, else the first tick of its slot. Without timers it returns the
 // largest number.
 func (r *rings) earliest() uint64 {
 	if r.lagsCascade() {
@@ -191,7 +191,7 @@ func (r *rings) empty() bool {
 	return !ok
 }
 
-// firstSlot returns the first slot that has tickets, from level 0 up.
+// firstSlot returns the first slot that has timers, from level 0 up.
 func (r *rings) firstSlot() (slotInfo, bool) {
 	for half := range r.used {
 		if slot := r.used[half].next(0); slot < slotCount {

@@ -2,9 +2,9 @@ package wheel
 
 import "kvorum/data/mem"
 
-// Sample writes len(dst) tickets to dst, or all if there are fewer, and returns their number. They stay in the wheel. It is a
-// systematic sample: the tickets are evenly spaced, from a start that the random number r chooses, so each has the same chance.
-// Cost: a cache miss for each ticket taken and for each block of 63.
+// Sample writes len(dst) timers to dst, or all if there are fewer, and returns their number. They stay in the wheel. It is a
+// systematic sample: the timers are evenly spaced, from a start that the random number r chooses, so each has the same chance.
+// Cost: a cache miss for each timer taken and for each block of 63.
 func (w *Wheel) Sample(r uint32, dst []Timer) int {
 	s := sampler{dst: dst[:min(len(dst), w.count)], total: w.count}
 	if len(s.dst) == 0 {
@@ -25,10 +25,10 @@ type sampler struct {
 	dst          []Timer
 	total, start int
 	taken        int
-	ahead        int // tickets to skip before the next one that is taken
+	ahead        int // timers to skip before the next one that is taken
 }
 
-// place returns how many tickets precede number i of the sample. For i == len(dst) that is at least all of them.
+// place returns how many timers precede number i of the sample. For i == len(dst) that is at least all of them.
 func (s *sampler) place(i int) int { return (s.start + i*s.total) / len(s.dst) }
 
 func (s *sampler) visitRings(r *rings) {

@@ -2,13 +2,13 @@ package wheel
 
 import "kvorum/data/mem"
 
-// pass is one walk of Sweep over all tickets, and the place it has come to. It visits parked
+// pass is one walk of Sweep over all timers, and the place it has come to. It visits parked
 // rings before the main ones, in each rings level 3 first and level 0 last, and then the late
-// tickets. Tickets move in the same direction only, so one that is not visited yet stays
+// timers. Timers move in the same direction only, so one that is not visited yet stays
 // ahead of the pass.
 type pass struct {
 	r    *rings     // rings that are being visited; nil: no pass is under way
-	half int        // half of r; -1: the late tickets
+	half int        // half of r; -1: the late timers
 	slot int        // slot of the half
 	prev mem.Handle // last visited block of the slot's chain; 0: none, or it was freed
 }
@@ -48,10 +48,10 @@ func (w *Wheel) BeginPass() {
 // Passes returns how many passes of Sweep have begun.
 func (w *Wheel) Passes() uint64 { return w.passes }
 
-// Sweep does a piece of a pass over all tickets. It calls keep for about budget tickets,
+// Sweep does a piece of a pass over all timers. It calls keep for about budget timers,
 // drops those for which keep returns false, and packs the others into fewer blocks. It
-// returns true when the pass is done; the next call then begins a new pass. Add and Due may
-// be called between the pieces. A pass visits every ticket that is in the wheel all the
+// returns true when the pass is done; the next call then begins a new pass. Add and TakeExpired may
+// be called between the pieces. A pass visits every timer that is in the wheel all the
 // time, some more than once. keep must not call the wheel.
 func (w *Wheel) Sweep(budget int, keep func(Timer) bool) (done bool) {
 	w.BeginPass()
@@ -101,7 +101,7 @@ func (w *Wheel) seek() *blockRef {
 }
 
 // sweepBlock visits the next block of the chain at p. It fills the places that become free
-// with tickets of the blocks after it, and returns how many tickets it visited.
+// with timers of the blocks after it, and returns how many timers it visited.
 func (w *Wheel) sweepBlock(p *blockRef, budget int, keep func(Timer) bool) (visited int) {
 	e := *p
 	prev := w.pass.prev
@@ -155,7 +155,7 @@ func (w *Wheel) sweepBlock(p *blockRef, budget int, keep func(Timer) bool) (visi
 	return visited
 }
 
-// classOf returns the class of the smallest block that holds count tickets.
+// classOf returns the class of the smallest block that holds count timers.
 func classOf(count int) (class int) {
 	for count >= blockMin/timerSize<<class {
 		class++
@@ -163,7 +163,7 @@ func classOf(count int) (class int) {
 	return class
 }
 
-// Free frees about budget blocks with their tickets. It returns true when the wheel is empty.
+// Free frees about budget blocks with their timers. It returns true when the wheel is empty.
 func (w *Wheel) Free(budget int) (done bool) {
 	w.pass = pass{}
 	for {
@@ -209,7 +209,7 @@ func (w *Wheel) Blocks(fn func(mem.Handle)) {
 }
 
 // chains calls fn for every slot, those of parked rings first, with the first block of its
-// chain. Then it calls fn for the late tickets, with r nil.
+// chain. Then it calls fn for the late timers, with r nil.
 func (w *Wheel) chains(fn func(r *rings, s slotInfo, e blockRef)) {
 	for i := range len(w.parked) + 1 {
 		r := w.main

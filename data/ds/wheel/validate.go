@@ -38,7 +38,7 @@ func (w *Wheel) Validate() error {
 	return nil
 }
 
-// validateChain checks the blocks of a chain and counts its tickets. If the chain belongs to
+// validateChain checks the blocks of a chain and counts its timers. If the chain belongs to
 // a slot, it also checks invariant I4.
 func validateChain(s slotInfo, e blockRef, inSlot bool, seen map[mem.Handle]bool) (count int, err error) {
 	for ; e != 0; e = blockRef(mem.Load64(e.handle(), 0)) {
@@ -66,7 +66,7 @@ func validateChain(s slotInfo, e blockRef, inSlot bool, seen map[mem.Handle]bool
 	return count, nil
 }
 
-// validateSlot checks that the slot's bit in used is right, and that tickets may be in this
+// validateSlot checks that the slot's bit in used is right, and that timers may be in this
 // slot (invariants I1 to I3).
 func (r *rings) validateSlot(s slotInfo, e blockRef) error {
 	if r.used[s.half].has(s.slot) != (e != 0) {

@@ -15,7 +15,7 @@ import (
 
 func keepAll(uint64) bool { return true }
 
-// Tickets must be handed out exactly at their due tick, for due ticks in all levels and for
+// Timers must be handed out exactly at their deadline, for deadlines in all levels and for
 // clocks near the ends of their rounds.
 func TestTimersComeAtTheirTick(t *testing.T) {
 	for _, now := range []uint64{0, 63, 64, 255, 65535, 1<<24 - 1, 27_343_750_000, 1<<32 + 12345} {
@@ -50,7 +50,7 @@ func TestPastTicksAreExpiredAtOnce(t *testing.T) {
 	m.add(7)
 	m.add(1000)
 	if n := m.takeExpired(10); n != 2 {
-		t.Fatalf("%d tickets, want 2", n)
+		t.Fatalf("%d timers, want 2", n)
 	}
 	m.setNow(1300)
 	m.takeExpired(10)
@@ -58,11 +58,11 @@ func TestPastTicksAreExpiredAtOnce(t *testing.T) {
 	m.add(1299)
 	m.add(1300)
 	if n := m.takeExpired(10); n != 3 {
-		t.Fatalf("%d tickets, want 3", n)
+		t.Fatalf("%d timers, want 3", n)
 	}
 }
 
-// If Due is called in every tick, it must hand out each ticket by the first call in its tick,
+// If TakeExpired is called in every tick, it must hand out each timer by the first call in its tick,
 // also when the clock crosses the ends of rounds.
 func TestExpiredTimersNeverWaitForCascades(t *testing.T) {
 	const hour = 56_250
@@ -86,7 +86,7 @@ func TestExpiredTimersNeverWaitForCascades(t *testing.T) {
 		m.setNow(m.now + 1)
 		want := countAt[m.now]
 		if n := m.takeExpired(want + 10); n != want {
-			t.Fatalf("seed %d: %d tickets at %d, want %d", seed, n, m.now, want)
+			t.Fatalf("seed %d: %d timers at %d, want %d", seed, n, m.now, want)
 		}
 		if b := m.w.Backlog(m.now + 5); b > 5 {
 			t.Fatalf("seed %d: backlog %d", seed, b)
@@ -98,7 +98,7 @@ func TestExpiredTimersNeverWaitForCascades(t *testing.T) {
 	m.check()
 }
 
-// Very many tickets that are due in one window must be cascaded before this window begins.
+// Very many timers that are due in one window must be cascaded before this window begins.
 func TestFullWindowIsCascadedAhead(t *testing.T) {
 	crowd := 150_000
 	if invariants.Enabled || testing.Short() {
@@ -112,7 +112,7 @@ func TestFullWindowIsCascadedAhead(t *testing.T) {
 	for m.now < first-1 {
 		m.setNow(m.now + 1)
 		if n := m.takeExpired(1); n != 0 {
-			t.Fatalf("%d tickets at %d", n, m.now)
+			t.Fatalf("%d timers at %d", n, m.now)
 		}
 	}
 	if s := m.w.main.cascading(1); m.w.main.used[s.half].has(s.slot) {
@@ -121,7 +121,7 @@ func TestFullWindowIsCascadedAhead(t *testing.T) {
 	m.check()
 }
 
-// While Due keeps up with the clock, Backlog must be the exact age of the oldest due ticket.
+// While TakeExpired keeps up with the clock, Backlog must be the exact age of the oldest due timer.
 func TestBacklogIsTheAgeOfTheOldest(t *testing.T) {
 	m := newCheckedWheel(t, 1000)
 	for _, deadline := range []uint64{1010, 1020, 1300} {
@@ -135,7 +135,7 @@ func TestBacklogIsTheAgeOfTheOldest(t *testing.T) {
 	}
 	for _, want := range []uint64{10, 0} {
 		if n := m.w.TakeExpired(1030, dst[:]); n != 1 {
-			t.Fatal("no ticket")
+			t.Fatal("no timer")
 		}
 		delete(m.held, dst[0].Hash())
 		if b := m.w.Backlog(1030); b != want {
@@ -149,11 +149,11 @@ func TestBacklogIsTheAgeOfTheOldest(t *testing.T) {
 	}
 	m.add(3) // due long ago, but it has been waiting only since now
 	if b := m.w.Backlog(1203); b != 3 {
-		t.Fatalf("backlog %d of a late ticket, want 3", b)
+		t.Fatalf("backlog %d of a late timer, want 3", b)
 	}
 }
 
-// When the clock leaps forward, the cost must depend on the number of tickets, not on the
+// When the clock leaps forward, the cost must depend on the number of timers, not on the
 // number of ticks: the wheel skips 2^45 ticks here.
 func TestLeapCostsPerTimerNotPerTick(t *testing.T) {
 	m := newCheckedWheel(t, 5)
@@ -165,7 +165,7 @@ func TestLeapCostsPerTimerNotPerTick(t *testing.T) {
 	for calls := 0; len(m.held) > 0; calls++ {
 		m.takeExpired(100)
 		if calls > 60 {
-			t.Fatalf("%d tickets left after %d calls", len(m.held), calls)
+			t.Fatalf("%d timers left after %d calls", len(m.held), calls)
 		}
 	}
 	m.check()
@@ -174,11 +174,11 @@ func TestLeapCostsPerTimerNotPerTick(t *testing.T) {
 	m.drain(10)
 	m.setNow(m.now + 1)
 	if n := m.takeExpired(10); n != 1 {
-		t.Fatalf("%d tickets, want 1", n)
+		t.Fatalf("%d timers, want 1", n)
 	}
 }
 
-// If Due was not called for long, one call must still move a bounded number of tickets only,
+// If TakeExpired was not called for long, one call must still move a bounded number of timers only,
 // and further calls must hand out all that are due.
 func TestLeapIsHandledInPieces(t *testing.T) {
 	crowd := uint64(100_000)
@@ -206,8 +206,8 @@ func TestLeapIsHandledInPieces(t *testing.T) {
 	m.check()
 }
 
-// When the clock goes back by at most graceTicks, every ticket must still come exactly at its
-// due tick, and none may be parked.
+// When the clock goes back by at most graceTicks, every timer must still come exactly at its
+// deadline, and none may be parked.
 func TestSmallStepBackIsExact(t *testing.T) {
 	for _, at := range []uint64{1000, 1023, 1024, 1030, 1090} {
 		m := newCheckedWheel(t, 900)
@@ -219,7 +219,7 @@ func TestSmallStepBackIsExact(t *testing.T) {
 		m.w.TakeExpired(at, nil)
 		fresh := m.now - graceTicks
 		m.setNow(fresh)
-		m.drain(1000) // tickets that were due when they were added come at once
+		m.drain(1000) // timers that were due when they were added come at once
 		if len(m.w.parked) != 0 {
 			t.Fatal("parked")
 		}
@@ -234,7 +234,7 @@ func TestSmallStepBackIsExact(t *testing.T) {
 	}
 }
 
-// When the clock goes back far, and then to and fro, no ticket may come late by the new
+// When the clock goes back far, and then to and fro, no timer may come late by the new
 // clock, and none may come early more than once.
 func TestLongStepBackDelaysNothing(t *testing.T) {
 	m := newCheckedWheel(t, 100_000_000)
@@ -255,7 +255,7 @@ func TestLongStepBackDelaysNothing(t *testing.T) {
 	m.renewed = 0
 	m.drain(1000)
 	if m.renewed > len(m.held) {
-		t.Fatalf("%d renewals of %d tickets", m.renewed, len(m.held))
+		t.Fatalf("%d renewals of %d timers", m.renewed, len(m.held))
 	}
 	for range 100 {
 		m.setNow(m.now + 1000)
@@ -280,7 +280,7 @@ func TestSweepDropsAndPacks(t *testing.T) {
 		}
 	}
 	if calls > 101 {
-		t.Errorf("%d slices of 1000 for 100000 tickets", calls)
+		t.Errorf("%d slices of 1000 for 100000 timers", calls)
 	}
 	m.check()
 	if after := m.arena.UsedBytes(); after > before/4 {
@@ -346,20 +346,20 @@ func TestSteadyStateDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// The slots of a wheel must take little memory, even with tickets in all its levels.
+// The slots of a wheel must take little memory, even with timers in all its levels.
 func TestOwnMemoryIsSmall(t *testing.T) {
 	m := newCheckedWheel(t, 1<<40)
 	for shift := range 36 {
 		m.add(m.now + 1<<shift)
 	}
 	if size := slotBytes(m.w); size > 1<<10 {
-		t.Errorf("%d bytes of slots for %d tickets", size, m.w.Count())
+		t.Errorf("%d bytes of slots for %d timers", size, m.w.Count())
 	}
 	for n := range uint64(denseFrom) {
 		m.add(m.now + 1<<(n%36) + n)
 	}
 	if size := slotBytes(m.w); size > 16<<10 {
-		t.Errorf("%d bytes of slots for %d tickets", size, m.w.Count())
+		t.Errorf("%d bytes of slots for %d timers", size, m.w.Count())
 	}
 }
 
@@ -372,7 +372,7 @@ func slotBytes(w *Wheel) (size int) {
 	return size
 }
 
-// Whoever calls Due only after the pause that Rest allows hands out every ticket at its tick.
+// Whoever calls TakeExpired only after the pause that Rest allows hands out every timer at its tick.
 func TestRestEndsBeforeTheNextTimer(t *testing.T) {
 	const start, span = 1000, 200_000
 	m := newCheckedWheel(t, start)
@@ -385,16 +385,16 @@ func TestRestEndsBeforeTheNextTimer(t *testing.T) {
 		now += max(m.w.Rest(now), 1)
 		m.setNow(now)
 		if late := m.w.Backlog(now); late > 0 {
-			t.Fatalf("at %d a ticket was due %d ticks ago", now, late)
+			t.Fatalf("at %d a timer was due %d ticks ago", now, late)
 		}
 		m.drain(10)
 	}
 	if calls > span/10 {
-		t.Errorf("%d calls for 200 tickets within %d ticks", calls, span)
+		t.Errorf("%d calls for 200 timers within %d ticks", calls, span)
 	}
 }
 
-// Over all starts, each ticket is sampled equally often: in long and short chains, late or parked.
+// Over all starts, each timer is sampled equally often: in long and short chains, late or parked.
 func TestSampleGivesEachTimerTheSameChance(t *testing.T) {
 	const now, timers = 1 << 30, 300
 	a := mem.NewArena()
@@ -415,7 +415,7 @@ func TestSampleGivesEachTimerTheSameChance(t *testing.T) {
 			}
 		}
 		if want := min(size, timers); slices.Min(times[:]) != want || slices.Max(times[:]) != want {
-			t.Errorf("samples of %d have the tickets %v times", size, times)
+			t.Errorf("samples of %d have the timers %v times", size, times)
 		}
 	}
 }

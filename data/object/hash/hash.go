@@ -14,7 +14,7 @@
 //
 // I1: fields are distinct. I2: the encoding changes from listpack to hashtable, and from both
 // to their timed forms, but never back, as in Redis. I3: in a timed hash with a table, the tree
-// holds exactly the elements with a due time; a timed listpack is ordered by due time.
+// holds exactly the elements with an expiry time; a timed listpack is ordered by expiry time.
 package hash
 
 import (
@@ -42,7 +42,7 @@ type Hash struct {
 	cut   object.Cut  // cuts of the table, for walks that read it
 	pack  bool        // the hash is one listpack
 	timed bool        // some field has, or had, a TTL
-	now   int64       // time of the view, in Unix milliseconds: fields that were due before it are gone
+	now   int64       // time of the view, in Unix milliseconds: fields that expired before it are gone
 
 	index *listpack.Index // of the listpack; may be nil
 }
@@ -57,7 +57,7 @@ func New(a *mem.Arena, key []byte, access uint32) mem.Handle {
 func Open(rec mem.Handle) Hash { return OpenAt(rec, 0) }
 
 // OpenAt returns a view of the record of a hash at the time nowMs, in Unix milliseconds: fields
-// that were due before this time are gone.
+// that expired before this time are gone.
 func OpenAt(rec mem.Handle, nowMs int64) (h Hash) {
 	h.Open(rec, nowMs)
 	return h
@@ -340,7 +340,7 @@ type Iter struct {
 	place  table.Walker      // place in the table of a hash that is not packed
 	elem   mem.Handle        // element of the present field in a table, else 0
 	packed [2]listpack.Value // present field and its value, if the hash is packed
-	expiry int64             // due time of the present field, if the hash is packed
+	expiry int64             // expiry time of the present field, if the hash is packed
 	digits [2][20]byte       // text of packed, where it is an integer
 }
 

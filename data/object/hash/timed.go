@@ -11,11 +11,11 @@ import (
 // Operations on timed hashes: those in which some field has, or once had, a TTL. See
 // data/object/timed.go for their layout.
 
-// ExpiryMax is the latest due time that a field can have, in Unix milliseconds.
+// ExpiryMax is the latest expiry time that a field can have, in Unix milliseconds.
 // Source: errors of HPEXPIREAT, checked on 7.4.1.
 const ExpiryMax = 1<<46 - 1
 
-// isGone reports whether a field with this due time is gone; due is 0 if it has no TTL.
+// isGone reports whether a field with this expiry time is gone; expiry is 0 if it has no TTL.
 func (h *Hash) isGone(expiry int64) bool { return expiry != 0 && expiry < h.now }
 
 // gone returns the number of fields that are gone but still stored. O(log n), or O(result) if
@@ -42,8 +42,8 @@ func (h *Hash) gone() (n int) {
 
 // triple is a field of a packed timed hash: three entries of the listpack.
 type triple struct {
-	at, value, ttl, end int   // positions of the field, its value and its due time, and after them
-	expiry              int64 // due time in Unix milliseconds, 0 if the field has no TTL
+	at, value, ttl, end int   // positions of the field, its value and its expiry time, and after them
+	expiry              int64 // expiry time in Unix milliseconds, 0 if the field has no TTL
 }
 
 // tripleAt returns the triple whose field is at position p.
@@ -55,7 +55,7 @@ func tripleAt(lp []byte, p int) (t triple) {
 	return t
 }
 
-// expiryAt returns only the due time of the triple at position p.
+// expiryAt returns only the expiry time of the triple at position p.
 func expiryAt(lp []byte, p int) int64 {
 	v, _ := listpack.At(lp, listpack.Skip(lp, p, 2))
 	return v.Int
@@ -70,7 +70,7 @@ func (h *Hash) findTriple(lp []byte, field []byte) (t triple, ok bool) {
 	return tripleAt(lp, p), true
 }
 
-// GetWithExpiry is Get and Due with one lookup, for a timed hash.
+// GetWithExpiry is Get and Expiry with one lookup, for a timed hash.
 func (h *Hash) GetWithExpiry(field, scratch []byte) (value []byte, expiry int64, ok bool) {
 	if h.pack {
 		lp := h.packed()
@@ -94,7 +94,7 @@ func (h *Hash) GetWithExpiry(field, scratch []byte) (value []byte, expiry int64,
 	return value, expiry, true
 }
 
-// Expiry returns the due time of a field in Unix milliseconds, 0 if it has no TTL. ok is false if
+// Expiry returns the expiry time of a field in Unix milliseconds, 0 if it has no TTL. ok is false if
 // the hash does not have the field or the field is gone. O(1), O(n) if the hash is packed.
 func (h *Hash) Expiry(field []byte) (expiry int64, ok bool) {
 	switch {
@@ -117,8 +117,8 @@ func (h *Hash) Expiry(field []byte) (expiry int64, ok bool) {
 	return expiry, !h.isGone(expiry)
 }
 
-// SetExpiry sets the due time of a field (1 .. ExpiryMax), or removes its TTL if due is 0. The hash
-// must have the field. The caller must make sure that the hash has a ticket in the expiry
+// SetExpiry sets the expiry time of a field (1 .. ExpiryMax), or removes its TTL if expiry is 0. The hash
+// must have the field. The caller must make sure that the hash has a timer in the expiry
 // wheel. buf is scratch memory, which grows when needed. O(log n), O(n) if the hash is packed.
 func (h *Hash) SetExpiry(field []byte, expiry int64, buf *[]byte) {
 	if !h.timed {
@@ -165,7 +165,7 @@ func (h *Hash) SetExpiry(field []byte, expiry int64, buf *[]byte) {
 	object.SaveOrder(&order, h.root)
 }
 
-// newElement makes the element of a field; due is 0 if the field has no TTL.
+// newElement makes the element of a field; expiry is 0 if the field has no TTL.
 func (h *Hash) newElement(field, value []byte, expiry int64) mem.Handle {
 	if expiry == 0 {
 		return object.NewField(h.arena, field, value)
@@ -173,22 +173,22 @@ func (h *Hash) newElement(field, value []byte, expiry int64) mem.Handle {
 	return object.NewTimedField(h.arena, field, value, expiry)
 }
 
-// addToOrder inserts an element, which must have a due time, into the tree.
+// addToOrder inserts an element, which must have an expiry time, into the tree.
 func (h *Hash) addToOrder(t *btree.Tree, e mem.Handle) {
 	expiry := uint64(object.ElementExpiry(e))
 	c := t.Seek(btree.Key{A: expiry, Name: object.ElementName(e)})
 	c.Insert(h.arena, btree.Entry{A: expiry, B: uint64(e)})
 }
 
-// removeFromOrder removes an element, which must have a due time, from the tree.
+// removeFromOrder removes an element, which must have an expiry time, from the tree.
 func (h *Hash) removeFromOrder(t *btree.Tree, e mem.Handle) {
 	c := t.Seek(btree.Key{A: uint64(object.ElementExpiry(e)), Name: object.ElementName(e)})
 	c.Delete(h.arena)
 }
 
-// moveTriple gives a field of a packed hash another due time: it removes the triple t from the
-// listpack and inserts a new one where due belongs. buf must hold the encoded field and value;
-// the due time is appended to it.
+// moveTriple gives a field of a packed hash another expiry time: it removes the triple t from the
+// listpack and inserts a new one where expiry belongs. buf must hold the encoded field and value;
+// the expiry time is appended to it.
 func (h *Hash) moveTriple(lp []byte, t triple, expiry int64, buf *[]byte) {
 	*buf = listpack.AppendEntry(*buf, listpack.Value{Int: expiry})
 	lp = h.splice(lp, t.at, t.end, nil, -object.TimedStride)
@@ -298,7 +298,7 @@ func (h *Hash) deleteTimed(field []byte) bool {
 	return true
 }
 
-// Expire removes fields that were due before nowMs, at most limit, those with the earliest due
+// Expire removes fields that expired before nowMs, at most limit, those with the earliest expiry
 // times first. It calls gone for each field, borrowed, before it removes the field, and returns
 // their number n. O(n log n).
 func (h *Hash) Expire(nowMs int64, limit int, gone func(field []byte)) (n int) {
@@ -331,7 +331,7 @@ func (h *Hash) Expire(nowMs int64, limit int, gone func(field []byte)) (n int) {
 	return n
 }
 
-// expirePacked is Expire for a packed hash. The due fields are at the start of the listpack.
+// expirePacked is Expire for a packed hash. The expired fields are at the start of the listpack.
 func (h *Hash) expirePacked(nowMs int64, limit int, gone func(field []byte)) (n int) {
 	lp := h.packed()
 	var digits [20]byte
@@ -381,7 +381,7 @@ func (h *Hash) MakeTimed() {
 	mem.Free(old, mem.KindNode)
 }
 
-// noTTL is the encoded listpack entry that stands for the due time of a field without a TTL.
+// noTTL is the encoded listpack entry that stands for the expiry time of a field without a TTL.
 var noTTL = listpack.AppendEntry(nil, listpack.Value{})
 
 // timedPack returns the root block of a packed timed hash with the fields and values of the
@@ -454,7 +454,7 @@ func (it *Iter) nextTimed() bool {
 	}
 }
 
-// Expiry returns the due time of the present field in Unix milliseconds, 0 if the field has no TTL.
+// Expiry returns the expiry time of the present field in Unix milliseconds, 0 if the field has no TTL.
 func (it *Iter) Expiry() int64 {
 	if it.elem != 0 {
 		return object.ElementExpiry(it.elem)

@@ -11,7 +11,7 @@ import (
 	"kvorum/internal/seed"
 )
 
-// timedModel is a timed hash and its model: a map of fields with values and due times.
+// timedModel is a timed hash and its model: a map of fields with values and expiry times.
 type timedModel struct {
 	t      *testing.T
 	a      *mem.Arena
@@ -84,7 +84,7 @@ func (m *timedModel) step(op byte, name, value string, expiry int64) {
 	m.compare()
 }
 
-// expire calls Expire and checks that it removes fields in the order of their due times.
+// expire calls Expire and checks that it removes fields in the order of their expiry times.
 func (m *timedModel) expire(h *Hash, limit int) {
 	latest := int64(0)
 	n := h.Expire(m.now, limit, func(field []byte) {
@@ -105,7 +105,7 @@ func (m *timedModel) copied() {
 	rec := object.Copy(m.a, m.rec, []byte("another key"), false, func() {})
 	if d := object.Load(rec); d.Timed() {
 		if expiry, _ := object.FieldTimer(rec); expiry != 0 {
-			m.t.Fatalf("a copy has a ticket for %d", expiry)
+			m.t.Fatalf("a copy has a timer for %d", expiry)
 		}
 	}
 	object.Free(m.rec)
@@ -218,7 +218,7 @@ func TestTimedHashEqualsModel(t *testing.T) {
 }
 
 // FuzzTimedHash lets the fuzzer choose the operations. Each takes four bytes: operation, field,
-// length of the value, and due time.
+// length of the value, and expiry time.
 func FuzzTimedHash(f *testing.F) {
 	f.Add(uint8(3), []byte("\x00\x01\x02\x03\x04\x01\x02\x30\x06\x00\x00\x3f\x07\x00\x00\x00"))
 	f.Add(uint8(0), []byte("\x00\x01\x02\x03\x04\x01\x02\x30\x02\x01\x99\x00\x06\x00\x00\x3f"))

@@ -9,7 +9,7 @@ import (
 	"kvorum/data/object"
 )
 
-// Validate checks the table or the listpack of the hash and, in a timed hash, the order by due
+// Validate checks the table or the listpack of the hash and, in a timed hash, the order by expiry
 // time (I3). O(n log n). It is for tests.
 func (h *Hash) Validate() error {
 	if h.pack {

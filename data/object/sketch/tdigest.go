@@ -34,7 +34,7 @@ const (
 
 const (
 	centroidSize   = 16
-	centroidsFirst = 15 // room of a new array
+	centroidsFirst = 15 // capacity of a new array
 
 	// CompressionMax is the highest compression: RedisBloom keeps the capacity in 32 bits.
 	CompressionMax = (math.MaxInt32 - 10) / 6

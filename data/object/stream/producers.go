@@ -166,7 +166,7 @@ func (p Producers) forgetOldest(h mem.Handle) {
 // expireMax is the number of requests after which a call of Expire ends.
 const expireMax = 4096
 
-// Expire forgets requests that are due, once object.NextFieldExpiry has come: that is at most a second
+// Expire forgets requests that have expired, once object.NextFieldExpiry has come: that is at most a second
 // after the first of them. Then it costs O(producers), else O(1).
 func (p Producers) Expire(nowMs int64) {
 	if p.Requests() == 0 || nowMs < p.word(object.ProducersExpiryAt) {
@@ -175,7 +175,7 @@ func (p Producers) Expire(nowMs int64) {
 	retention, all, next := p.Retention(), p.tree(), int64(object.ExpiryMax)
 	for c, left := all.First(), expireMax; c.Valid(); left-- {
 		if left == 0 {
-			return // the rest is still due
+			return // the rest has expired, too
 		}
 		h := mem.Handle(c.Entry().B)
 		if expiry := retention.Expiry(loadID(oldestOf(h), object.RequestIDAt)); expiry > nowMs {

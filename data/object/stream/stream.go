@@ -195,7 +195,7 @@ func (s *Stream) reserve(c *btree.Cursor, n *node, more int) {
 }
 
 // shrinkToFit moves a node that gets no more entries to a smaller block, if its block has much
-// free room.
+// free space.
 func (s *Stream) shrinkToFit(c *btree.Cursor, n node) {
 	size := object.StreamNodeHead + len(n.lp)
 	if mem.RoundSize(size) < mem.BlockSize(mem.Handle(c.Entry().B)) {
