@@ -167,7 +167,7 @@ func (c *Ctx) Step() bool {
 const aheadBytes = 1 << 20
 
 // Large replies s, a string whose key is pinned, as a bulk string of a reply of whole bytes. The
-// client is sent the reply in parts while the command runs. Only a command that is Apart calls it.
+// client is sent the reply in parts while the command runs. Only a command that has left its loop calls it.
 func (c *Ctx) Large(s []byte, whole int) {
 	c.W.BulkHead(len(s))
 	for part := range slices.Chunk(s, aheadBytes) {
