@@ -5,9 +5,11 @@
 // lint_test.go runs all checkers on the repository; checkers_test.go runs each one on small
 // sources in memory.
 //
-//	layout.go    the rooms, from the lowest up, as a table; imports between them
+//	layout.go    the layers, from the lowest up, as a table; imports between them
 //	bans.go      what packages must not use, as a table, with the exceptions
 //	sequence.go  cmp.Or in the place of steps that stop at an error
+//	headers.go   statements that hide in the header of an if or a switch
+//	words.go     retired words in names, as a table, with the exceptions
 //	size.go      lines of files and functions; exempt.txt
 //	docs.go      package docs, docs of exported names, docs of goroutines
 //	comments.go  TODO topics, COMPAT keys, build tags
@@ -46,14 +48,14 @@ type File struct {
 	Generated bool // has the standard line "Code generated … DO NOT EDIT."
 }
 
-// Package is a folder with Go files. An external test package (x_test) counts as part of the
-// folder's package.
+// Package is a directory with Go files. An external test package (x_test) counts as part of the
+// directory's package.
 type Package struct {
 	Dir   string // relative to the root of the repository; "." for the root itself
 	Files []*File
 }
 
-// Name returns the package name in the first file that is not a test, or "" if the folder has
+// Name returns the package name in the first file that is not a test, or "" if the directory has
 // only tests.
 func (p *Package) Name() string {
 	for _, f := range p.Files {
@@ -64,7 +66,7 @@ func (p *Package) Name() string {
 	return ""
 }
 
-// Tree is all packages below a root, sorted by folder, and the texts that rules refer to.
+// Tree is all packages below a root, sorted by directory, and the texts that rules refer to.
 type Tree struct {
 	Fset     *token.FileSet
 	Packages []*Package
@@ -83,7 +85,7 @@ func (f Finding) String() string {
 	return fmt.Sprintf("%s: [%s] %s", f.Pos, f.Rule, f.Msg)
 }
 
-// skipDir reports whether a folder has no sources of this module.
+// skipDir reports whether a directory has no sources of this module.
 func skipDir(name string) bool {
 	switch name {
 	case "testdata", "vendor", "bin", "tmp":
@@ -92,8 +94,8 @@ func skipDir(name string) bool {
 	return len(name) > 1 && (name[0] == '.' || name[0] == '_')
 }
 
-// Load parses every Go file below root. It leaves out folders whose names begin with a dot or an
-// underscore, testdata, bin, tmp, and folders with their own go.mod. A file that cannot be parsed
+// Load parses every Go file below root. It leaves out directories whose names begin with a dot or an
+// underscore, testdata, bin, tmp, and directories with their own go.mod. A file that cannot be parsed
 // is an error, because no rule can be checked on it.
 func Load(root fs.FS) (*Tree, error) {
 	t := &Tree{Fset: token.NewFileSet(), Texts: map[string]string{}}
@@ -194,7 +196,7 @@ func importPath(s *ast.ImportSpec) string {
 	return p
 }
 
-// ours returns the folder of an import path of this module.
+// ours returns the directory of an import path of this module.
 func ours(imp string) (dir string, ok bool) {
 	if imp == Module {
 		return ".", true

@@ -13,7 +13,7 @@ import (
 // tree loads the repository once for all tests.
 var tree = sync.OnceValues(func() (*Tree, error) { return Load(os.DirFS(root)) })
 
-// root is the root of the repository, relative to the folder of this package.
+// root is the root of the repository, relative to the directory of this package.
 var root = filepath.Join("..", "..")
 
 // architectureLinesMax keeps the description of the architecture short enough to be read at once.
@@ -40,6 +40,10 @@ func TestArrowsPointDown(t *testing.T) { report(t, CheckArrows(load(t))) }
 func TestBannedThingsStayOut(t *testing.T) { report(t, CheckBans(load(t))) }
 
 func TestStepsStopAtAnError(t *testing.T) { report(t, CheckSequences(load(t))) }
+
+func TestHeadersHideNothing(t *testing.T) { report(t, CheckHeaders(load(t))) }
+
+func TestNamesUseTheWordsOfTheField(t *testing.T) { report(t, CheckWords(load(t), keptNames)) }
 
 func TestFilesAndFunctionsFit(t *testing.T) {
 	text, err := os.ReadFile("exempt.txt")
