@@ -131,13 +131,13 @@ func (h host) Sleep(us int64) { time.Sleep(time.Duration(us) * time.Microsecond)
 
 // Reach implements command.TargetHost: there is no other server.
 func (h host) Reach(*command.Session, string, int, int64) (command.Target, error) {
-	return nil, errAlone
+	return nil, errNoOtherServers
 }
 
 // Near implements command.TargetHost.
 func (h host) Near(*command.Session, string, int, int64) command.Near { return nil }
 
-var errAlone = errors.New("enginetest: there are no other servers")
+var errNoOtherServers = errors.New("enginetest: there are no other servers")
 
 // CloseFlooded implements command.ClientHost.
 func (h host) CloseFlooded(*command.Session, int) bool { return false }

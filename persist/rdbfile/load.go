@@ -181,7 +181,7 @@ type loader struct {
 	crowded                atomic.Bool  // the data would not fit without compression: compress.go
 	mended                 atomic.Int64 // keys whose values had wrong counts beside correct elements
 	moving                 int64        // keys of slots that were on their way to the server, which are left out
-	memberDues             bool         // the server's log says already that TTLs of single members are not loaded
+	memberTTLsLogged       bool         // the server's log says already that TTLs of single members are not loaded
 
 	lost           loss // what has been left out
 	source         loadSource
@@ -587,8 +587,8 @@ func (l *loader) aux(name, text string) {
 			log.Noticef("RDB is base AOF")
 		}
 	case "keydb-subexpire-key":
-		if !l.memberDues {
-			l.memberDues = true
+		if !l.memberTTLsLogged {
+			l.memberTTLsLogged = true
 			log.Warningf("KeyDB set TTLs on set members or hash fields (EXPIREMEMBER): they are loaded without TTL and will not expire")
 		}
 	default:

@@ -102,7 +102,8 @@ func answer(w http.ResponseWriter, result any, err error) {
 	status := http.StatusOK
 	if err != nil {
 		says := text.Of(err)
-		switch status = http.StatusBadRequest; {
+		status = http.StatusBadRequest
+		switch {
 		case says.Key == errLogin.Key, client.IsReply(err, "NOAUTH"):
 			status, says = http.StatusUnauthorized, errLogin
 		case client.IsReply(err, "NOPERM", "WRONGPASS"):
