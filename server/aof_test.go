@@ -701,13 +701,13 @@ func aofBytes(t *testing.T, s *servertest.Instance) (size int64) {
 func TestAOFTurnedOffDuringRestart(t *testing.T) {
 	s := servertest.Start(t, "appendonly yes")
 	c := s.Dial()
-	s.Server.RestartLog(func() { c.Want("+OK", "CONFIG", "SET", "appendonly", "no") })
+	s.Server.RestartAOF(func() { c.Want("+OK", "CONFIG", "SET", "appendonly", "no") })
 	if c.Info("aof_enabled") != "0" {
 		t.Error("the log is on")
 	}
 	c.Want("+OK", "CONFIG", "SET", "appendonly", "yes")
 	awaitRewrite(t, c)
-	s.Server.RestartLog(func() {
+	s.Server.RestartAOF(func() {
 		c.Want("+OK", "CONFIG", "SET", "appendonly", "no")
 		c.Want("+OK", "CONFIG", "SET", "appendonly", "yes")
 	})
