@@ -29,7 +29,7 @@ func TestStepsFollowFromWhatTestsDeclare(t *testing.T) {
 		"up/a_test.go":         "package up\n" + imports + "func TestMain() { need.LongPackage() }; func TestUp() {}",
 		"test/peer/peer.go":    "package peer\n" + imports + "func Main() { need.LongPackage() }; func UseValkey() { need.Valkey() }",
 		"test/smoke/a_test.go": "package smoke\nfunc TestSmoke() {}",
-		"test/ring/a_test.go": "package ring\n" + imports + `
+		"test/sentineltest/a_test.go": "package ring\n" + imports + `
 			func TestMain() { peer.Main() }
 			func TestWithValkey() { start(peer.UseValkey) }
 			//kvorum:also peers
@@ -45,10 +45,10 @@ func TestStepsFollowFromWhatTestsDeclare(t *testing.T) {
 	for step, want := range map[string]string{
 		"default":   "./large ./small ./test/smoke ./test/pgo",
 		"unit":      "./large ./up ./small ./test/pgo",
-		"system":    "./test/ring ./test/smoke ./test/pgo",
+		"system":    "./test/sentineltest ./test/smoke ./test/pgo",
 		"unit-long": "-run=^(TestLong|TestSeeds|TestUp)$ ./large ./up ./test/pgo",
-		"newer":     "-run=^(TestWithValkey)$ ./test/ring ./test/pgo",
-		"peers":     "-run=^(TestFailover)$ ./test/ring ./test/pgo",
+		"newer":     "-run=^(TestWithValkey)$ ./test/sentineltest ./test/pgo",
+		"peers":     "-run=^(TestFailover)$ ./test/sentineltest ./test/pgo",
 		"race":      "./small",
 	} {
 		if args, err := m.arguments(step); err != nil || strings.Join(args, " ") != want {

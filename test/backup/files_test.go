@@ -10,7 +10,7 @@ import (
 
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 // files is a location that is no repository.
@@ -25,7 +25,7 @@ func TestSaveAndRestoreOfEachKindOfDeployment(t *testing.T) {
 	in(t, first.Server, "DEBUG POPULATE 100", "SET s v EX 100000", "RPUSH l a b", "HSET h f v", "ZADD z 1 a", "XADD x * f v")
 	first.Must("FUNCTION", "LOAD", library)
 	c := cluster.Start(t, "kr", "", noDelay...)
-	r := ring.Start(t, ring.Plan{Sentinels: "kkk", Masters: []string{"kk"}, NodeLines: []string{"repl-diskless-sync-delay 0"}})
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "kkk", Masters: []string{"kk"}, NodeLines: []string{"repl-diskless-sync-delay 0"}})
 	from := first.Sock()
 	for _, to := range []string{address(c.Masters[0].Node), address(r.Sentinels[0].Node), address(last)} {
 		saved := files(t, t.TempDir(), "new", "today")

@@ -21,7 +21,7 @@ import (
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 var (
@@ -282,7 +282,7 @@ func TestHistoryWithSentinels(t *testing.T) {
 	for _, kinds := range []string{"kkk", "rrr"} {
 		t.Run(kinds, func(t *testing.T) {
 			t.Parallel()
-			r := ring.Start(t, ring.Plan{Sentinels: "kkk", Masters: []string{kinds}, NodeLines: []string{"repl-diskless-sync-delay 0", "repl-backlog-size 16mb"}})
+			r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "kkk", Masters: []string{kinds}, NodeLines: []string{"repl-diskless-sync-delay 0", "repl-backlog-size 16mb"}})
 			var nodes []deploy.Node
 			for _, n := range r.Nodes[0] {
 				nodes = append(nodes, n.Node)

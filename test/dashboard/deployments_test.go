@@ -15,7 +15,7 @@ import (
 	"kvorum/programs/dashboard/inspect"
 	"kvorum/programs/dashboard/keys"
 	"kvorum/test/cluster"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 // From one replica, named otherwise than the servers name it, the page finds the rest, and replaces a master that has died.
@@ -126,8 +126,8 @@ func TestWritesThatSurvive(t *testing.T) {
 func TestSentinelsAreFoundFromTheirMaster(t *testing.T) {
 	t.Parallel()
 	// With the priority 0 the master stays the master, also if a busy machine holds it up.
-	r := ring.Start(t, ring.Plan{Sentinels: "krk", Masters: []string{"kr"}, Password: "all", NodeLines: []string{"replica-priority 0"}})
-	address := func(s *ring.Server) string { return s.Host + ":" + strconv.Itoa(s.Port) }
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "krk", Masters: []string{"kr"}, Password: "all", NodeLines: []string{"replica-priority 0"}})
+	address := func(s *sentineltest.Server) string { return s.Host + ":" + strconv.Itoa(s.Port) }
 	nodes := r.Nodes[0]
 	for _, n := range nodes {
 		n.Ask(append([]string{"ACL", "SETUSER", "watcher", "on", ">watches"}, watcherPermissions(t)...)...)
@@ -140,10 +140,10 @@ func TestSentinelsAreFoundFromTheirMaster(t *testing.T) {
 	for _, s := range r.Sentinels {
 		lines = append(lines, "sentinel "+address(s))
 	}
-	if g := p.awaitWell(lines...).Groups[0]; g.Name != ring.Name(0) || g.Quorum != 2 || len(g.Sentinels) != 3 {
+	if g := p.awaitWell(lines...).Groups[0]; g.Name != sentineltest.Name(0) || g.Quorum != 2 || len(g.Sentinels) != 3 {
 		t.Errorf("the group is %+v", g)
 	}
-	p.await("the deployment has the name of its master", func(now *survey.Overview) bool { return now.Name == ring.Name(0) })
+	p.await("the deployment has the name of its master", func(now *survey.Overview) bool { return now.Name == sentineltest.Name(0) })
 	p.logIn("default", "all")
 	var plan shownPlan
 	p.must("plan", act.Request{Action: "setting", Name: "requirepass", Value: "new"}, &plan)

@@ -17,7 +17,7 @@ import (
 	"kvorum/programs/dashboard/act"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 func (s *server) startReplica(args ...string) *server {
@@ -61,8 +61,8 @@ func TestRemovedReplicaStaysForgotten(t *testing.T) {
 
 func TestRemovedReplicaOfSentinelsStaysForgotten(t *testing.T) {
 	t.Parallel()
-	r := ring.Start(t, ring.Plan{Sentinels: "kkk", Masters: []string{"kk"}, NodeLines: []string{"replica-priority 0"}})
-	address := func(s *ring.Server) string { return s.Host + ":" + strconv.Itoa(s.Port) }
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "kkk", Masters: []string{"kk"}, NodeLines: []string{"replica-priority 0"}})
+	address := func(s *sentineltest.Server) string { return s.Host + ":" + strconv.Itoa(s.Port) }
 	master, leaves := r.Nodes[0][0], r.Nodes[0][1]
 	below := startServer(t, here, true, "--replicaof", leaves.Host, strconv.Itoa(leaves.Port))
 	p := startPage(t, "--connect", address(r.Sentinels[0]))
@@ -490,8 +490,8 @@ func TestRepairNamesTheMaxmemoryOfTheNodeThatGetsTheKeys(t *testing.T) {
 
 func TestReplicaIsRemovedAlthoughADeadSentinelKnowsAnotherName(t *testing.T) {
 	t.Parallel()
-	r := ring.Start(t, ring.Plan{Sentinels: "kkk", Masters: []string{"kk"}, NodeLines: []string{"replica-priority 0"}})
-	address := func(s *ring.Server) string { return s.Host + ":" + strconv.Itoa(s.Port) }
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "kkk", Masters: []string{"kk"}, NodeLines: []string{"replica-priority 0"}})
+	address := func(s *sentineltest.Server) string { return s.Host + ":" + strconv.Itoa(s.Port) }
 	master, leaves, dies := r.Nodes[0][0], r.Nodes[0][1], r.Sentinels[2]
 	dies.Ask("SENTINEL", "MONITOR", "old", master.Host, strconv.Itoa(master.Port), "2")
 	p := startPage(t, "--connect", address(r.Sentinels[0]))

@@ -16,7 +16,7 @@ import (
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 	"kvorum/test/talk"
 )
 
@@ -145,13 +145,13 @@ func addNodeWithPlainPort(t *testing.T, c *cluster.Cluster) (port int) {
 // Behind a proxy for one master under Sentinels, all three libraries work with their default keys, Celery with chords.
 func TestJobQueuesSurviveAFailoverBySentinels(t *testing.T) {
 	t.Parallel()
-	r := ring.Start(t, ring.Plan{Sentinels: "k", Masters: []string{"kk"}, MasterLines: []string{"down-after-milliseconds 600000"}})
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "k", Masters: []string{"kk"}, MasterLines: []string{"down-after-milliseconds 600000"}})
 	sentinel, master, replica := r.Sentinels[0], r.Nodes[0][0], r.Nodes[0][1]
 	s := startProxy(t, []*peer.Server{master.Server}, fmt.Sprintf("sentinels: %s:%d", sentinel.Host, sentinel.Port),
-		"servers:", fmt.Sprintf(" - %s:%d:1 %s", master.Host, master.Port, ring.Name(0)))
+		"servers:", fmt.Sprintf(" - %s:%d:1 %s", master.Host, master.Port, sentineltest.Name(0)))
 	apps := startQueues(t, s.port, "", "BullMQ", "Celery", "Sidekiq")
 	workThroughFailover(t, apps, master.Server, replica.Server, func() {
-		sentinel.Ask("SENTINEL", "SET", ring.Name(0), "down-after-milliseconds", "500")
+		sentinel.Ask("SENTINEL", "SET", sentineltest.Name(0), "down-after-milliseconds", "500")
 		r.AwaitSwitch(0, master)
 	})
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"kvorum/test/deploy"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 // ask does what do does on a new connection, because Sentinels close the connections of clients
@@ -29,12 +29,12 @@ func (n *server) ask(words ...string) string {
 // ever, at the master that the Sentinels name, and repeats what fails.
 var followers = map[string]func(t *testing.T, sentinels []string, key string){
 	"go-redis": func(t *testing.T, sentinels []string, key string) {
-		client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: ring.Name(0), SentinelAddrs: sentinels})
+		client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: sentineltest.Name(0), SentinelAddrs: sentinels})
 		t.Cleanup(func() { _ = client.Close() })
 		count(t, func(ctx context.Context) error { return client.Incr(ctx, key).Err() })
 	},
 	"rueidis": func(t *testing.T, sentinels []string, key string) {
-		client, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: sentinels, Sentinel: rueidis.SentinelOption{MasterSet: ring.Name(0)}})
+		client, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: sentinels, Sentinel: rueidis.SentinelOption{MasterSet: sentineltest.Name(0)}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,7 +80,7 @@ func countByNode(t *testing.T, library string, sentinels []string, key string) {
 		}
 		roots = append(roots, address{host, n})
 	}
-	where, err := json.Marshal(map[string]any{"master": ring.Name(0), "sentinels": roots, "key": key})
+	where, err := json.Marshal(map[string]any{"master": sentineltest.Name(0), "sentinels": roots, "key": key})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func TestLibrariesFollowFailovers(t *testing.T) {
 	for _, sentinels := range []string{"kkk", "rrr"} {
 		t.Run(sentinels, func(t *testing.T) {
 			t.Parallel()
-			r := ring.Start(t, ring.Plan{Sentinels: sentinels, Masters: []string{"kkk"}})
+			r := sentineltest.Start(t, sentineltest.Plan{Sentinels: sentinels, Masters: []string{"kkk"}})
 			var addrs, keys []string
 			for _, s := range r.Sentinels {
 				addrs = append(addrs, net.JoinHostPort(s.Host, strconv.Itoa(s.Port)))
@@ -128,7 +128,7 @@ func TestLibrariesFollowFailovers(t *testing.T) {
 				t.Fatal(err)
 			}
 			r.AwaitHealthy()
-			if have := r.Sentinels[0].Ask("SENTINEL", "FAILOVER", ring.Name(0)); have != "OK" {
+			if have := r.Sentinels[0].Ask("SENTINEL", "FAILOVER", sentineltest.Name(0)); have != "OK" {
 				t.Fatal(have)
 			}
 			r.AwaitSwitch(0, master)
@@ -139,11 +139,11 @@ func TestLibrariesFollowFailovers(t *testing.T) {
 
 // counted waits until each key grows on the server that the Sentinels name as the master. On a busy machine that may
 // change meanwhile.
-func counted(t *testing.T, r *ring.Ring, keys []string) {
+func counted(t *testing.T, r *sentineltest.Ring, keys []string) {
 	t.Helper()
 	from := time.Now()
 	for _, key := range keys {
-		var master *ring.Server
+		var master *sentineltest.Server
 		before := ""
 		r.Until("that "+key+" writes to the master", func() bool {
 			if now := r.Master(r.Sentinels[0], 0); now != master {

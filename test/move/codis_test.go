@@ -19,7 +19,7 @@ import (
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 	"kvorum/test/talk"
 )
 
@@ -328,7 +328,7 @@ func TestDashboardMovesSlotsAndPromotes(t *testing.T) {
 // A proxy follows the Sentinels that the dashboard names.
 func TestProxyOfCodisFollowsSentinels(t *testing.T) {
 	needsAll(t)
-	r := ring.Start(t, ring.Plan{Sentinels: "r", Masters: []string{"r"}})
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "r", Masters: []string{"r"}})
 	c := newPlace(t).startCodis("sync", 2)
 	c.assign()
 	p, sentinel := c.startMember("", "--dashboard", c.dashboard), r.Sentinels[0]

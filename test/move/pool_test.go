@@ -12,7 +12,7 @@ import (
 	"kvorum/internal/wait"
 	"kvorum/resp"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 	"kvorum/test/talk"
 )
 
@@ -232,7 +232,7 @@ func TestImportOfAPoolSaysWhatIsWrong(t *testing.T) {
 // The masters of Sentinels move, with passwords on both sides. FLUSHALL through the proxy does not send it back to the old servers.
 func TestMastersOfSentinelsMove(t *testing.T) {
 	needsAll(t)
-	r := ring.Start(t, ring.Plan{Sentinels: "r", Masters: []string{"rr", "kk"}, Password: "old"})
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "r", Masters: []string{"rr", "kk"}, Password: "old"})
 	w := newWorld(t, "")
 	for _, n := range w.cluster.Masters {
 		n.Must("ACL", "SETUSER", "mover", "on", ">new", "+@all", "~*", "&*")
@@ -241,7 +241,7 @@ func TestMastersOfSentinelsMove(t *testing.T) {
 	text := fmt.Sprintf("shop:\n  listen: %s\n  timeout: 120000\n  redis_auth: old\n  sentinels: %s:%d\n  sentinel_auth: old\n"+
 		"  moves_to: %s\n  moves_to_user: mover\n  moves_to_auth: new\n  servers:\n", sock, r.Sentinels[0].Host, r.Sentinels[0].Port, w.nodes())
 	for i, nodes := range r.Nodes {
-		text += fmt.Sprintf("   - %s:%d:1 %s\n", nodes[1].Host, nodes[1].Port, ring.Name(i)) // the Sentinels know better
+		text += fmt.Sprintf("   - %s:%d:1 %s\n", nodes[1].Host, nodes[1].Port, sentineltest.Name(i)) // the Sentinels know better
 	}
 	w.from = []string{"--from-pool", w.write("shop.yml", text)}
 	w.startProxy(sock, w.from[1])
@@ -256,7 +256,7 @@ func TestMastersOfSentinelsMove(t *testing.T) {
 	c.writeSamples()
 	w.imports("--back --yes", 0, "The old servers have all keys")
 	for i := range r.Nodes {
-		state := r.Sentinels[0].Must("SENTINEL", "MASTER", ring.Name(i)).Elems
+		state := r.Sentinels[0].Must("SENTINEL", "MASTER", sentineltest.Name(i)).Elems
 		at := slices.IndexFunc(state, func(v resp.Value) bool { return string(v.Str) == "role-reported" })
 		if role := string(state[at+1].Str); role != "master" {
 			t.Errorf("the rollback has ended although the Sentinel sees the role %s, and may fail over", role)

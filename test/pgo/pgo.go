@@ -28,6 +28,6 @@ import (
 	_ "kvorum/programs/up"
 	_ "kvorum/server/servertest"
 	_ "kvorum/test/cluster"
-	_ "kvorum/test/ring"
+	_ "kvorum/test/sentineltest"
 	_ "kvorum/test/talk"
 )

@@ -20,7 +20,7 @@ import (
 	"kvorum/resp"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 // caching are the directives of a pool whose cached replies do not end by themselves during a test.
@@ -491,7 +491,7 @@ func TestCacheRespectsPermissions(t *testing.T) {
 // After a failover the cache has the values of the new master, also if this one has missed a write.
 func TestCacheAfterAFailover(t *testing.T) {
 	t.Parallel()
-	r := ring.Start(t, ring.Plan{Sentinels: "k", Masters: []string{"rr"}})
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "k", Masters: []string{"rr"}})
 	c, old, next := behindSentinels(t, r, append([]string{longTimeout}, caching...)...).client(t), r.Nodes[0][0], r.Nodes[0][1]
 	c.Want("SET hot:a old", "OK")
 	c.Want("WAIT 1 0", "1")

@@ -8,7 +8,7 @@ import (
 	"kvorum/internal/child"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 	"kvorum/test/talk"
 )
 
@@ -31,7 +31,7 @@ func fixedServers(t *testing.T) *deployment {
 }
 
 // behindSentinels starts a proxy for the masters of a ring, with further directives.
-func behindSentinels(t *testing.T, r *ring.Ring, lines ...string) *deployment {
+func behindSentinels(t *testing.T, r *sentineltest.Ring, lines ...string) *deployment {
 	d := &deployment{replicas: true}
 	var sentinels []string
 	for _, s := range r.Sentinels {
@@ -39,7 +39,7 @@ func behindSentinels(t *testing.T, r *ring.Ring, lines ...string) *deployment {
 	}
 	lines = append(lines, `hash_tag: "{}"`, "hash: murmur", "keys_apart: refuse", "sentinels: "+strings.Join(sentinels, " "), "servers:")
 	for i, nodes := range r.Nodes {
-		lines = append(lines, fmt.Sprintf(" - %s:%d:1 %s", nodes[0].Host, nodes[0].Port, ring.Name(i)))
+		lines = append(lines, fmt.Sprintf(" - %s:%d:1 %s", nodes[0].Host, nodes[0].Port, sentineltest.Name(i)))
 		d.masters = append(d.masters, nodes[0].Server)
 	}
 	d.sock, d.log = start(t, pool{lines: lines})

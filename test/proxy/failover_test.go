@@ -16,7 +16,7 @@ import (
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 	"kvorum/test/talk"
 )
 
@@ -174,9 +174,9 @@ func (b *bystanders) check() {
 // A master under Sentinels is killed. Clients of the proxy get no error but for writes that were on their way.
 func TestFailoverWithSentinels(t *testing.T) {
 	t.Parallel()
-	r := ring.Start(t, ring.Plan{Sentinels: "kkk", Masters: []string{"kk", "rk"}})
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "kkk", Masters: []string{"kk", "rk"}})
 	for _, s := range r.Sentinels {
-		s.Ask("SENTINEL", "SET", ring.Name(1), "down-after-milliseconds", "600000")
+		s.Ask("SENTINEL", "SET", sentineltest.Name(1), "down-after-milliseconds", "600000")
 	}
 	d, old := behindSentinels(t, r, longTimeout), r.Nodes[0][0]
 	b := startBystanders(t, d, old.Port, r.Nodes[1][0].Port)

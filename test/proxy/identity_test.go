@@ -8,7 +8,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 func TestUsersOfTheServersDoNotWriteToAnotherServer(t *testing.T) {
@@ -66,7 +66,7 @@ func TestReadsDoNotGoToAnotherNodeAtAReplicasAddress(t *testing.T) {
 // A Redis Sentinel takes any server at the address for the master.
 func TestSentinelPoolDoesNotWriteToAnotherServer(t *testing.T) {
 	t.Parallel()
-	r := ring.Start(t, ring.Plan{Sentinels: "r", Masters: []string{"k"}})
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "r", Masters: []string{"k"}})
 	c, dead := behindSentinels(t, r, "timeout: 1000").client(t), r.Nodes[0][0]
 	c.Await("SET k ours", "OK")
 	stranger := deploy.Spec{Ours: true}.Server(t, "--save", "3600 1")

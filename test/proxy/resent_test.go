@@ -18,7 +18,7 @@ import (
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 // manualFailover is a proxy, and the shard of the key b, which fails over only on request.
@@ -29,7 +29,7 @@ type manualFailover struct {
 }
 
 func manualSentinelPool(t *testing.T) manualFailover {
-	r := ring.Start(t, ring.Plan{Sentinels: "k", Masters: []string{"kk"}})
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "k", Masters: []string{"kk"}})
 	sentinel := clientOn(t, connect(t, r.Sentinels[0].Sock()))
 	sentinel.Want("SENTINEL SET m0 down-after-milliseconds 600000", "OK")
 	return manualFailover{

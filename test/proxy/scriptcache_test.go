@@ -7,7 +7,7 @@ import (
 
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 // awaitScript waits until a server has a script, or does not have it.
@@ -43,7 +43,7 @@ func TestLoadedScriptsReachAllNodesOfACluster(t *testing.T) {
 // With Sentinels, too, the replicas get a loaded script.
 func TestLoadedScriptsReachTheReplicasOfSentinels(t *testing.T) {
 	t.Parallel()
-	r := ring.Start(t, ring.Plan{Sentinels: "k", Masters: []string{"kr"}, MasterLines: []string{"down-after-milliseconds 600000"}})
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "k", Masters: []string{"kr"}, MasterLines: []string{"down-after-milliseconds 600000"}})
 	awaitScript(t, r.Nodes[0][1].Server, behindSentinels(t, r, longTimeout).client(t).Ask("SCRIPT LOAD return(7)"), 1)
 }
 

@@ -11,7 +11,7 @@ import (
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 // Clients see one plain server behind the proxy, whatever kind of pool it has.
@@ -20,7 +20,7 @@ func TestSessions(t *testing.T) {
 	for kind, deploy := range map[string]func(t *testing.T) *deployment{
 		"fixed": fixedServers,
 		"sentinels": func(t *testing.T) *deployment {
-			r := ring.Start(t, ring.Plan{Sentinels: "k", Masters: []string{"kr", "rk"}, MasterLines: []string{"down-after-milliseconds 600000"}})
+			r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "k", Masters: []string{"kr", "rk"}, MasterLines: []string{"down-after-milliseconds 600000"}})
 			return behindSentinels(t, r, longTimeout)
 		},
 		"cluster with shared connections": func(t *testing.T) *deployment {

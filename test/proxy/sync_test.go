@@ -5,15 +5,15 @@ import (
 	"strings"
 	"testing"
 
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 // startGroup starts a master and two replicas with min-sync-replicas 1, and a Sentinel that starts no failover. It returns them with a
 // client of each server, the master's first.
-func startGroup(t *testing.T, lines ...string) (*ring.Ring, []client) {
+func startGroup(t *testing.T, lines ...string) (*sentineltest.Ring, []client) {
 	lines = append(lines, "min-sync-replicas 1", "min-sync-timeout 60000")
-	r := ring.Start(t, ring.Plan{Sentinels: "k", Masters: []string{"kkk"}, NodeLines: lines})
-	r.Sentinels[0].Ask("SENTINEL", "SET", ring.Name(0), "down-after-milliseconds", "600000")
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "k", Masters: []string{"kkk"}, NodeLines: lines})
+	r.Sentinels[0].Ask("SENTINEL", "SET", sentineltest.Name(0), "down-after-milliseconds", "600000")
 	var direct []client
 	for _, s := range r.Nodes[0] {
 		c := clientOn(t, connect(t, s.Sock()))
@@ -154,7 +154,7 @@ func TestNoReplicasIsRetriedAndUnconfirmedIsNot(t *testing.T) {
 // writes get their error at once, although reads succeed between them.
 func TestWritesWaitForMinReplicasToWrite(t *testing.T) {
 	t.Parallel()
-	r := ring.Start(t, ring.Plan{Sentinels: "k", Masters: []string{"kk"}})
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "k", Masters: []string{"kk"}})
 	master := clientOn(t, connect(t, r.Nodes[0][0].Sock()))
 	waits, timesOut := behindSentinels(t, r, longTimeout).client(t), behindSentinels(t, r, "timeout: 1000").client(t)
 	timesOut.AwaitIs("SET n 0", "OK")

@@ -20,14 +20,14 @@ import (
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 func TestMain(m *testing.M) { peer.Exit(m.Run()) }
 
 func TestSentinelsReplaceAKilledMaster(t *testing.T) {
 	t.Parallel()
-	r := ring.Start(t, ring.Plan{Sentinels: "kkk", Masters: []string{"kkk"}})
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "kkk", Masters: []string{"kkk"}})
 	old, replicas := r.Nodes[0][0], []*peer.Server{r.Nodes[0][1].Server, r.Nodes[0][2].Server}
 
 	kill := func() *peer.Server {

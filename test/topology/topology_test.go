@@ -21,7 +21,7 @@ import (
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 func TestMain(m *testing.M) { peer.Main(m) }
@@ -109,7 +109,7 @@ func at(ports ...int) (addresses []string) {
 
 func TestFailoverOfSentinelsIsFollowed(t *testing.T) {
 	forBoth(t, func(t *testing.T, kind string) {
-		r := ring.Start(t, ring.Plan{
+		r := sentineltest.Start(t, sentineltest.Plan{
 			Sentinels: kind + kind, Masters: []string{kind + kind},
 			MasterLines: []string{"down-after-milliseconds 600000", "failover-timeout 600000"}, // only the test begins a failover
 		})
@@ -188,12 +188,12 @@ func TestClusterWithTLSIsFollowed(t *testing.T) {
 
 func TestLagOfAReplicaGrowsWhileItExecutesNothing(t *testing.T) {
 	forBoth(t, func(t *testing.T, kind string) {
-		plan := ring.Plan{Masters: []string{kind + kind}}
+		plan := sentineltest.Plan{Masters: []string{kind + kind}}
 		zone := ""
 		if kind == "k" {
 			zone, plan.NodeLines = "east", []string{"availability-zone east"}
 		}
-		r := ring.Start(t, plan)
+		r := sentineltest.Start(t, plan)
 		master, replica := r.Nodes[0][0], r.Nodes[0][1]
 		f := follow(t, topology.FollowServers, topology.Options{Seeds: []string{master.Sock()}, Replicas: true}, nil)
 		lagIs := func(what string, fits func(time.Duration) bool) {

@@ -9,7 +9,7 @@ import (
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 // someKeys take a run with slowly some seconds, in which a test changes the deployment.
@@ -108,7 +108,7 @@ func TestRestartLeavesNoGap(t *testing.T) {
 
 func TestSentinelsReplaceTheMasterMeanwhile(t *testing.T) {
 	t.Parallel()
-	r := ring.Start(t, ring.Plan{Sentinels: "kkk", Masters: []string{"kkk"}})
+	r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "kkk", Masters: []string{"kkk"}})
 	master, other := r.Nodes[0][0], deploy.Spec{}.Server(t)
 	fill(t, someKeys, master.Node, other)
 	for _, replica := range r.Nodes[0][1:] {

@@ -14,7 +14,7 @@ import (
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
 	"kvorum/test/peer"
-	"kvorum/test/ring"
+	"kvorum/test/sentineltest"
 )
 
 func TestVerifyComparesClustersWithOtherShards(t *testing.T) {
@@ -137,7 +137,7 @@ func TestTheAdviceResyncsAReplica(t *testing.T) {
 	}
 	t.Run("Sentinel", func(t *testing.T) {
 		t.Parallel()
-		r := ring.Start(t, ring.Plan{Sentinels: "kkk", Masters: []string{"kkk"}, NodeLines: []string{"appendonly yes", "min-sync-replicas 1"}, Save: true})
+		r := sentineltest.Start(t, sentineltest.Plan{Sentinels: "kkk", Masters: []string{"kkk"}, NodeLines: []string{"appendonly yes", "min-sync-replicas 1"}, Save: true})
 		master, replica := r.Nodes[0][0].Node, r.Nodes[0][1].Node
 		fill(t, 100, master)
 		lines := sow(t, master, replica, plants[0])

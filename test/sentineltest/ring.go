@@ -1,4 +1,4 @@
-// Package ring runs Sentinels and the data servers that they watch, as real processes: kvorum and
+// Package sentineltest runs Sentinels and the data servers that they watch, as real processes: kvorum and
 // the server that it is compared with, in any mix.
 //
 //	Sentinels "krr"     kvorum ── redis-sentinel ── redis-sentinel
@@ -13,7 +13,7 @@
 // true ends the test and prints what the Sentinels have logged.
 //
 // Tests only; no package of the program may import it.
-package ring
+package sentineltest
 
 import (
 	"cmp"
