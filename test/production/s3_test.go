@@ -127,7 +127,7 @@ func (t *trial) trustS3(s *s3, names string) {
 	t.run(fmt.Sprintf("for host in %s; do echo '%s' | ssh $host 'sudo mkdir -p /etc/ssl && sudo tee %s' >/dev/null; done", names, s.ca, s3CAFile))
 }
 
-// backUpTo follows the README, up to the second kvorum init.
+// backUpTo follows "With kvorum init" in docs/ops/backup.md, up to the second kvorum init.
 func (t *trial) backUpTo(s *s3, initLine string) {
 	t.run(fmt.Sprintf(`%s --backup s3://backups/shop
 cat >>shop/backup.env <<'END'

@@ -1,45 +1,34 @@
-# The reader is in a checkout, and keeps one home directory throughout. The real Makefile runs, with the binary under test in place of a
-# build, and without the targets that would build or test everything again.
-checkout() {
-	mkdir -p "$1/bin"
-	cp /usr/bin/kvorum "$1/bin"
-	cp -r /box/source/tools /box/source/kvorum.conf "$1"
-	for path in /box/source/*; do
-		[ -e "$1/${path##*/}" ] || ln -s "$path" "$1"
-	done
-}
-printf '#!/bin/sh\nexec /usr/bin/make -o build -o built -o test -o package RUNFLAGS=--detach "$@"\n' >/box/terminal/make
-chmod 755 /box/terminal/make
+# The reader is in a checkout, and keeps one home directory throughout.
+. /box/source/test/pages/testdata/checkout.sh
 systemctl stop kvorum
 checkout source
 cd source
 
 ## Production on three hosts
 #skip the block needs three hosts: see TestCopiesOfBlocks
-
-## Backup to a point in time
-# The backup has a terminal of its own, and the reader waits for its first recovery point.
-run_backup() {
-	bin/kvorum backup run "$@" --upload-every 1s >/run/journal-backup 2>&1 &
-	backup=$!
-	shows 'Z  *to ' bin/kvorum backup list "$1"
-}
-#replace bin/kvorum backup run => run_backup
-
-## Install
+# The last reply of the quick start came from a promoted replica.
 [ "$(tail -n 1 /run/output)" = hi ]
-kill $backup
-wait $backup
-
-## Choose a deployment
-cmp bin/kvorum /usr/local/bin/kvorum
-cmp bin/kvorum ~/.local/bin/kvorum
+kvorum cli -p 6379 CLUSTER NODES | grep ':6381@.*master,fail' >/run/output
 kvorum up down >/run/output # Ctrl-C in the terminal of make run
-#replace sleep 7 => shows '^638[01]' kvorum cli -p 26379 SENTINEL GET-MASTER-ADDR-BY-NAME mymaster
 
-## Configure
-# The table's commands with --sync work although the blocks have left deployments of the same kinds.
-grep -o 'kvorum up [a-z]* --sync[^`]*' README.md | while read -r command; do
-	$command >/run/output 2>&1 </dev/null
+## Migrate from Redis
+# The manual's commands with --sync work although deployments of the same kinds have been left behind.
+kvorum up sentinel --detach >/run/output
+kvorum up down >/run/output
+grep -o 'kvorum up [a-z]* --sync[^`]*' docs/README.md | while read -r command; do
+	$command --detach >/run/output 2>&1 </dev/null
 	kvorum up down --dir "${command##* }" >/run/output 2>&1
 done
+mkdir /run/redis-8000
+redis-server --port 8000 --dir /run/redis-8000 --daemonize yes --repl-diskless-sync-delay 0 >/run/output
+shows OK redis-cli -p 8000 SET written redis
+# roll_back runs the README's rollback between a write to kvorum and its read from Redis.
+roll_back() {
+	shows master redis-cli -p 8001 ROLE
+	[ "$(redis-cli -p 8001 SET written kvorum GET)" = redis ]
+	shows state=online redis-cli -p 8001 INFO replication
+	kvorum cli -p 8001 FAILOVER "$@"
+	shows master redis-cli -p 8000 ROLE
+	[ "$(redis-cli -p 8000 GET written)" = kvorum ]
+}
+#replace kvorum cli -p 8001 FAILOVER => roll_back

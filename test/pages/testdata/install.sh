@@ -11,3 +11,13 @@ page=$(zgrep -o '/usr/.*\.md' /run/package/usr/share/doc/kvorum/changelog.gz)
 cp /box/kvorum.tar.gz kvorum-VERSION-linux-ARCH.tar.gz
 diff <(tar -xzOf /box/kvorum.tar.gz --wildcards '*/INSTALL' | grep -o 'sudo .*') <(grep '^sudo' /box/blocks/1)
 #replace cd kvorum-VERSION-linux-ARCH => cd kvorum-*/
+
+## From the source
+. /box/source/test/pages/testdata/checkout.sh
+rm /usr/local/bin/kvorum # the tarball's
+checkout source
+cd source
+
+## Configure a server
+cmp bin/kvorum /usr/local/bin/kvorum
+cmp bin/kvorum ~/.local/bin/kvorum
