@@ -66,6 +66,16 @@ func (w *worker) examineLink() error {
 	return nil
 }
 
+// wasResynced reports whether the scanned server has taken data that do not continue those at the beginning of the scan, as a new
+// replica does in its first sync. A server that has failed after the comparison does not spoil it.
+func (w *worker) wasResynced() bool {
+	if !w.beganAt.Known() || w.examineLink() != nil {
+		return false
+	}
+	now := &w.link.statuses[w.from]
+	return now.IsReplica() && !now.Position.Continues(w.beganAt.ID)
+}
+
 // outOfSync returns why two servers are not on one working replication stream, or "".
 func (w *worker) outOfSync() string {
 	for i, s := range w.link.statuses {

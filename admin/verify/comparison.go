@@ -51,30 +51,56 @@ func (r *run) pace(keys int) time.Duration {
 // errEnough ends a comparison that has DifferencesMax differences.
 var errEnough = errors.New("enough differences")
 
+// errResynced says that a side has got other data since its scan began, so the scan has missed keys.
+var errResynced = errors.New("a full resync replaced the data of a server during each attempt to compare them")
+
 // compare compares the keys of some slots, and the libraries. It returns the slots that have left a side before they were scanned.
 func (c *comparison) compare(slots slot.Set) (left slot.Set) {
-	ctx, stop := context.WithCancelCause(c.ctx)
-	var lefts [2]slot.Set
-	var workers sync.WaitGroup
-	for from := range c.sides {
-		workers.Go(func() {
-			w := c.newWorker(ctx, from)
-			defer w.close()
-			var err error
-			if lefts[from], err = w.work(slots); err != nil {
-				stop(err)
-			}
-		})
-	}
-	workers.Wait()
-	err := context.Cause(ctx)
-	stop(nil)
-	if err != nil {
+	for pass := 1; ; pass++ {
+		earlier := c.snapshot()
+		left, err := c.compareOnce(slots)
+		if errors.Is(err, errResynced) && pass < passesMax {
+			c.restore(earlier)
+			c.Progress.Total.Add(c.sides[0].keys() + c.sides[1].keys())
+			continue
+		}
+		if err == nil {
+			return left
+		}
 		if !errors.Is(err, errEnough) {
 			c.result.Err = err
 		}
 		return slot.Set{}
 	}
+}
+
+// compareOnce scans both sides at the same time.
+func (c *comparison) compareOnce(slots slot.Set) (left slot.Set, err error) {
+	ctx, stop := context.WithCancelCause(c.ctx)
+	defer stop(nil)
+
+	var workers [2]*worker
+	var lefts [2]slot.Set
+	var running sync.WaitGroup
+	for from := range workers {
+		workers[from] = c.newWorker(ctx, from)
+		defer workers[from].close()
+		running.Go(func() {
+			var err error
+			if lefts[from], err = workers[from].work(slots); err != nil {
+				stop(err)
+			}
+		})
+	}
+	running.Wait()
+	if err := context.Cause(ctx); err != nil {
+		return left, err
+	}
+
+	// Only now: each worker relies on the other's scan, which may have ended long before its own.
+	if workers[0].wasResynced() || workers[1].wasResynced() {
+		return left, errResynced
+	}
 	lefts[0].AddAll(&lefts[1])
-	return lefts[0]
+	return lefts[0], nil
 }

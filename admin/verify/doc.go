@@ -11,7 +11,8 @@
 //     from one reading to the next. Between two of them, servers that replicate each other have reached the same offset.
 //  2. A key counts as equal only if one reading has shown that.
 //  3. A slot counts as scanned only if one process has had it from the first to the last step of a SCAN. So each key that exists all the
-//     time is seen, also across a restart, a failover or a resharding.
+//     time is seen, also across a restart, a failover or a resharding. If a side takes the data of another replication ID, the
+//     comparison begins anew.
 //  4. Memory is bounded by suspectsMax and DifferencesMax, whatever the number of keys.
 //
 // The package must not write to a server, and must not print.

@@ -114,6 +114,22 @@ func (f *findings) differs(d Difference) bool {
 	return len(f.differences) < DifferencesMax
 }
 
+// findingsSnapshot is a copy of findings.
+type findingsSnapshot struct {
+	result      Result
+	differences map[Name]Difference
+}
+
+// snapshot returns a copy of the findings so far. No worker may run, nor for restore.
+func (f *findings) snapshot() findingsSnapshot {
+	s := findingsSnapshot{f.result, maps.Clone(f.differences)}
+	s.result.Partial = maps.Clone(s.result.Partial)
+	return s
+}
+
+// restore drops what was found after a snapshot.
+func (f *findings) restore(s findingsSnapshot) { f.result, f.differences = s.result, s.differences }
+
 // final returns the result when all goroutines have ended.
 func (f *findings) final() Result {
 	f.result.Differences = slices.SortedFunc(maps.Values(f.differences), func(a, b Difference) int {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kvorum/admin/compare"
+	"kvorum/base/lineage"
 	"kvorum/base/slot"
 	"kvorum/client"
 )
@@ -18,6 +19,7 @@ type worker struct {
 	conns [2]*conns
 
 	link     link
+	beganAt  lineage.Position // of the scanned server before the scan; unknown for a side with several servers
 	scanning bool
 	suspects []suspect
 	states   [2][]compare.State // of the newest reading
@@ -43,6 +45,7 @@ func (w *worker) work(slots slot.Set) (left slot.Set, err error) {
 	if err := w.retry(w.examineLink); err != nil {
 		return slots, err
 	}
+	w.beganAt = w.link.statuses[w.from].Position
 	if w.from == 0 && w.Match == "" {
 		if err := w.retry(w.compareLibraries); err != nil {
 			return slots, err

@@ -142,3 +142,18 @@ func TestReshardingAndFailoverLeaveNoGap(t *testing.T) {
 	replicas().wantDifferences().wantEqualAtLeast(someKeys)
 	against().wantDifferences(lines...).wantEqualAtLeast(someKeys - len(lines))
 }
+
+// The scan of a new replica ends before its first sync has brought any key. The scan of the master leaves all values to it.
+func TestFirstSyncLeavesNoGap(t *testing.T) {
+	t.Parallel()
+	master := deploy.Spec{Ours: true}.Server(t, "--repl-diskless-sync-delay", "0")
+	replica := deploy.Spec{Ours: true}.Server(t)
+	fill(t, someKeys, master)
+	master.Must("ACL", "SETUSER", "default", "-psync", "-sync")
+	replica.Must("REPLICAOF", "127.0.0.1", strconv.Itoa(master.Port))
+
+	done := start(t, address(replica), "--against", address(master))
+	wait.For(t, "that keys are found missing", func() bool { return field(master, "cmdstat_scan") > 0 })
+	master.Must("ACL", "SETUSER", "default", "+psync", "+sync")
+	done().wantDifferences().wantEqualAtLeast(someKeys)
+}
