@@ -19,6 +19,8 @@
 #                         over, 400 masters that fail at once, a cluster of 1000 nodes,
 #                         1000 lost sites, and 10000 groups with min-sync-replicas; needs 5 GB of memory.
 #                         KVORUM_SEED=N begins at another seed
+#   make model            checks the Spin model of min-sync-replicas exhaustively, and that each of its rules is needed;
+#                         ROWS=keepPromise prints the counterexample of a row
 #   make histories        what clients see of min-sync-replicas through 1000 faults, and through 1000
 #                         more with an operator; asynchronous deployments through 500; needs root
 #   make sites            a standby site through all disasters, and its latency, lag and recovery times; needs root
@@ -40,8 +42,8 @@ RANDOMTIME ?= 10m
 SOAKTIME   ?= 20m
 ENDLESS     = $(LONGTEST) -count=1 -timeout 0
 
-.PHONY: cover stress newer-all fuzz scripts random compressed lua crash sim histories sites chaos dashboard metrics move backup reference \
-	profile bench soak suite suite-src
+.PHONY: cover stress newer-all fuzz scripts random compressed lua crash sim model histories sites chaos dashboard metrics move backup \
+	reference profile bench soak suite suite-src
 
 # The targets that search for bugs get a fresh seed. All others keep that of internal/seed.
 FRESH_SEED := $(shell echo $$((RANDOM * 32768 + RANDOM + 1)))
@@ -131,6 +133,10 @@ crash:
 sim:
 	$(ENDLESS) ./test/sim -run 'TestSentinels|TestAllMasters|TestClusters|TestLargeClusters|TestMoves|TestSiteLoss|TestSynchronous' -groups 1000 -rings 1000 -masters 400 -clusters 1000 -nodes 1000 -moves 1000
 	$(ENDLESS) ./rules/quorum -seeds 10000
+
+model:
+	@tools/deps.sh model
+	@rules/quorum/model/check.sh $(ROWS)
 
 sites: deps build
 	$(ENDLESS) -parallel $$((2 * $(CPUS))) ./test/site -all

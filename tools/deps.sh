@@ -46,10 +46,18 @@ for group in "$@"; do
 	prometheus) want promtool prometheus ;;
 	containers) want umoci umoci; want nsenter util-linux ;;
 	hosts) PATH=$PATH:/usr/sbin want debootstrap debootstrap; want nsenter util-linux ;;
+	model) want spin spin ;;
 	coordinators) want etcd etcd-server; [ -e /usr/share/java/zookeeper.jar ] || need+=(zookeeper) ;;
 	*) echo "There is no group of programs called $group." >&2 && exit 2 ;;
 	esac
 done
+# The model alone needs nothing else, and no client library.
+if [ "$*" = model ]; then
+	need=()
+	KVORUM_NO_NODE=1
+	want spin spin
+	want gcc gcc libc6-dev
+fi
 
 if ! command -v go >/dev/null 2>&1; then
 	echo "Go is missing: install Go 1.26 or later from https://go.dev/dl/ and put it in PATH." >&2

@@ -1,7 +1,7 @@
 #
 # Packages, images and releases:
-#   make release-check    .ci/run, sim, lab, soak, histories, upgrade-test, hosts-test, arm64-test and bench-released, one after the other.
-#                         It takes hours, resumes where it was interrupted, and ends with one table; needs root and micromamba
+#   make release-check    .ci/run, sim, lab, model, soak, histories, upgrade-test, hosts-test, arm64-test and bench-released, one after
+#                         the other. It takes hours, resumes where it was interrupted, and ends with one table; needs root and micromamba
 #   make upgrade-test     the last release opens our files, and its deployments are upgraded under load
 #   make bench-released   prints the tables of make bench, also relative to the last release
 #   make image            container images for amd64 and arm64 in dist/image; ARCHS=amd64 for one
@@ -18,7 +18,7 @@
 
 # hosts-test has the rolling upgrade from the last release and back.
 release-check:
-	@STEPS_RECORD=bin/passed-release-checks tools/steps.sh ci sim lab soak histories upgrade-test hosts-test arm64-test bench-released
+	@STEPS_RECORD=bin/passed-release-checks tools/steps.sh ci sim lab model soak histories upgrade-test hosts-test arm64-test bench-released
 
 ci:
 	env -u GOFLAGS -u CGO_ENABLED -u MAKEFLAGS -u MAKELEVEL .ci/run
