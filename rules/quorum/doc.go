@@ -52,7 +52,7 @@
 //	Q10 Whatever a crash leaves on a member's disk, the member knows which epoch and offset these data have reached.
 //	Q11 If a member starts intact, its AOF has all that it has acknowledged, except for the end that was not fsynced.
 //	Q12 Intact members count for Q4 only after min-sync-restart-wait, and not while another member loads. No write is lost that k+1
-//	    members have acknowledged and fsynced.
+//	    members have acknowledged and fsynced. A change of members waits until its intact members have fsynced the earlier writes.
 //	S1  Output that was made before uncommitted changes may have been lost is never sent: its connection ends with errors.
 //
 // The package must not open sockets or files, read a clock, or look at the data. Package nodes/quorum carries out what is

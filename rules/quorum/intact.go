@@ -57,6 +57,15 @@ func (m *Machine) watchAOF() {
 	}
 }
 
+// unsyncedBytes returns how much of the end of its data this server could lose in a crash, and still start intact. A server that is neither
+// intact nor about to be has none: it first fsyncs all that it has now.
+func (m *Machine) unsyncedBytes() int64 {
+	if in := &m.data.intact; !in.holds && !in.syncing {
+		return 0
+	}
+	return m.view.End - min(m.view.AOF.Synced, m.view.End)
+}
+
 // intactRecord returns what State.Intact should be.
 func (m *Machine) intactRecord() string {
 	if !m.data.intact.holds {

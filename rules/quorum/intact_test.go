@@ -256,10 +256,11 @@ func TestEachPartOfTheRestartWaitIsNeeded(t *testing.T) {
 	t.Parallel()
 	findViolations(t, simulatePowerLosses, []omission{
 		{"Q11 intact", requireIntact, 0, 5}, {"Q11 record", recordGaps, acksUnrecorded, 15}, {"Q11 record first", 0, acksUnrecorded, 22},
-		{"Q11 custody", checkOwnerToken, 0, 14},
+		{"Q11 owner token", checkOwnerToken, 0, 14},
 	})
 	findViolations(t, simulateRelapse, []omission{{"Q11 catch up", awaitCatchUp, 0, 1}, {"Q11 fsync", awaitFsync, 0, 1}})
 	findViolations(t, simulateLateMaster, []omission{{"Q12 wait", awaitAbsent, 0, 1}, {"Q12 loading", awaitLoading, 0, 1}})
+	findViolations(t, simulateLateSettler, []omission{{"Q12 change", fsyncChange, 0, 1}})
 }
 
 func TestOutcomesOfTheRestartWait(t *testing.T) {
@@ -339,3 +340,57 @@ func TestSalvageWarnsOfMembersThatCouldElectEachOther(t *testing.T) {
 		}
 	}
 }
+
+// simulateLateSettler has an intact server miss writes that two members fsync. It catches up, lets a change of members settle, and loses
+// power together with the master, which stays down. The server is a spare that replaces a marked member, or a member of a group of four.
+func simulateLateSettler(t *testing.T, number uint64, omitted rules, wrong mistake) string {
+	line := newTimeline(t, number, omitted, wrong)
+	var w *world
+	if line.oneIn(2) {
+		w = witnessWorld(line, restartWaitMs)
+		w.everysec.strict = false // two data members lose power at once
+		w.addServer(0)
+	} else {
+		w = everysecWorld(line, 4, 1)
+	}
+	master, removed, third, late := w.servers[0], w.servers[1], w.servers[2], w.servers[3]
+	w.runUntil(10_000, func() bool { return late.disk.Intact != "" })
+	w.isolate(late)
+	if !third.isWitness {
+		w.isolate(third)
+	}
+	w.runUntil(fsyncEveryMs+w.upTo(1000), nil)
+	fsynced := min(len(master.aof.fsynced.stream), len(removed.aof.fsynced.stream), w.confirmed)
+	removed.crash(false)
+	w.runUntil(3*silenceMs, nil)
+
+	clear(w.cut)
+	hasChanged := func() bool {
+		g := &third.disk.Group
+		if third.isWitness {
+			g = &third.disk.Records[0].Group
+		}
+		return g.member(removed.disk.ID) == nil
+	}
+	if !third.isWitness {
+		w.runUntil(10_000, func() bool { return !master.m.isStuck() })
+		master.post(Forget{Name: removed.disk.ID})
+	}
+	if !w.runUntil(30_000, hasChanged) {
+		return w.fault + " the members do not change"
+	}
+
+	master.crash(false)
+	for _, s := range []*server{third, late} {
+		s.crash(false)
+		s.start()
+	}
+	w.order(late, Lead{})
+	w.runUntil(5*restartWaitMs, nil)
+	if late.m.leading != nil && len(late.stream) < fsynced {
+		return "the new master's stream contradicts what two members had fsynced"
+	}
+	return w.fault
+}
+
+func TestChangeOfMembersKeepsFsyncedWrites(t *testing.T) { runSeeds(t, simulateLateSettler) }

@@ -211,9 +211,23 @@ func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
 // isSettled reports whether the present version of the group is settled.
 func (l *leading) isSettled(m *Machine) bool {
 	g := &m.state.Group
+
+	// The version after a joint configuration drops the old list, whose members may be the only ones that have fsynced some earlier
+	// writes. So the members that settle it must have fsynced these, too (Q12).
+	needsFsync := len(g.Lists) > 1 && m.keeps(fsyncChange)
 	has := func(id string) bool {
-		p := l.follower(id)
-		return id == m.state.ID || m.hasVersion(id) && p.last.Data.Epoch == g.Epoch && p.last.Data.Start >= l.changedEnd
+		end, unsynced := m.view.End, m.unsyncedBytes()
+		if id != m.state.ID {
+			p := l.follower(id)
+			if !m.hasVersion(id) || p.last.Data.Epoch != g.Epoch {
+				return false
+			}
+			end, unsynced = p.last.Data.Start, p.last.Unsynced
+		}
+		if needsFsync {
+			end -= unsynced
+		}
+		return end >= l.changedEnd
 	}
 	l.settled = l.settled || !slices.ContainsFunc(g.Lists, func(list List) bool { return !list.settles(m.hasVersion, has) })
 	l.established = l.established || l.settled

@@ -98,6 +98,7 @@ const (
 	fsyncFirst                        // rule W6
 	fsyncAlone                        // rule W6
 	doubtMarked                       // rule W7
+	fsyncChange                       // rule Q12
 )
 
 // keeps reports whether a rule is in force.

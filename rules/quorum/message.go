@@ -47,6 +47,7 @@ type Message struct {
 	Data        Term  `json:"data"`
 	Complete    bool  `json:"complete,omitempty"` // the sender has all that it has ever confirmed
 	Intact      bool  `json:"intact,omitempty"`   // the sender lacks at most what it had not fsynced: see intact.go
+	Unsynced    int64 `json:"unsynced,omitempty"` // see unsyncedBytes; 0 from versions that do not send it
 	LeaseLeftMs int64 `json:"leaseLeft,omitempty"`
 	Empty       bool  `json:"empty,omitempty"` // the data have reached no epoch, and have no keys
 
@@ -112,7 +113,7 @@ func (m *Machine) message(kind Kind) Message {
 	msg.Data.Epoch, msg.Data.Whole = m.data.reached.Epoch, m.data.reached.Whole
 	msg.Complete, msg.LeaseLeftMs, msg.Restores = m.data.complete, m.leaseLeft(), m.restored
 	msg.NamesWitness, msg.Stopping = m.cfg.Witness != Address{}, m.stopping.On && s.Group.HasWitness()
-	msg.Intact = m.data.intact.holds
+	msg.Intact, msg.Unsynced = m.data.intact.holds, m.unsyncedBytes()
 	msg.Empty = m.view.Empty && msg.Data.Epoch == Epoch{}
 	msg.Unsaved, msg.Alters, msg.ApplyFailed, msg.K = m.failed, m.cfg.Alters, m.view.ApplyFailed, m.cfg.K
 	msg.NoAckReason, msg.Unreached, msg.FailoverReadiness = m.noAckReason(), m.unreached(), m.readiness()

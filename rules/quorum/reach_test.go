@@ -52,20 +52,31 @@ func TestDistantWitnessProvesTheMastersNetwork(t *testing.T) {
 	}
 }
 
-// Only a replica that could rejoin may slow the writers.
+// Only a replica that could rejoin may slow the writers. In some worlds it has caught up before the master notices that it is back.
 func TestMarkedReplicaCatchesUpOnlyOnceItIsBack(t *testing.T) {
-	w := witnessWorld(newTimeline(t, 1, 0, 0), 0)
-	master, replica := w.servers[0], w.servers[1]
-	catchesUp := func() bool { return master.m.Status().CatchingUp != "" }
-	w.isolate(replica)
-	if w.runUntil(5000, catchesUp) || !master.m.Status().Witness.Alone {
-		t.Fatalf("while the replica is away, the master says: %+v", master.m.Status())
+	paced := 0
+	for number := uint64(1); number <= 20; number++ {
+		w := witnessWorld(newTimeline(t, number, 0, 0), 0)
+		master, replica := w.servers[0], w.servers[1]
+		catchesUp := func() bool { return master.m.Status().CatchingUp != "" }
+		isInSync := func() bool { return w.inSync() != nil }
+		w.isolate(replica)
+		if w.runUntil(5000, catchesUp) || !master.m.Status().Witness.Alone {
+			t.Fatalf("seed %d: while the replica is away, the master says: %+v", number, master.m.Status())
+		}
+
+		clear(w.cut)
+		w.runUntil(5000, func() bool { return catchesUp() || isInSync() })
+		if master.m.Status().CatchingUp == replica.disk.ID {
+			paced++
+		} else if !isInSync() {
+			t.Fatalf("seed %d: when the replica is back, the master says: %+v", number, master.m.Status())
+		}
+		if !w.runUntil(20_000, isInSync) || catchesUp() {
+			t.Errorf("seed %d: in the end, the master says: %+v", number, master.m.Status())
+		}
 	}
-	clear(w.cut)
-	if !w.runUntil(5000, catchesUp) || master.m.Status().CatchingUp != replica.disk.ID {
-		t.Fatalf("when the replica is back, the master says: %+v", master.m.Status())
-	}
-	if !w.runUntil(20_000, func() bool { return w.inSync() != nil }) || catchesUp() {
-		t.Errorf("in the end, the master says: %+v", master.m.Status())
+	if paced == 0 {
+		t.Error("the master never reports a replica that catches up")
 	}
 }

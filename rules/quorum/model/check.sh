@@ -58,8 +58,8 @@ awaitRejoin         witness        2 1 0 0 1 noWriteLost
 fsyncFirst          witness        2 1 1 0 1 noWriteLost
 fsyncAlone          witness        2 1 1 0 1 noWriteLost
 doubtMarked         witness        2 1 1 0 1 noWriteLost
+fsyncChange         spare          2 1 1 0 1 noWriteLost
 excuseDoubtful      three          2 1 1 0 0 noWriteLost
-excuseNewcomer      spare          2 1 1 0 1 noWriteLost
 
 commitAfterFailover three          3 2 0 0 0 reached
 commitAfterChange   replace        2 1 0 0 0 reached

@@ -59,8 +59,9 @@
 mtype:rule = {
 	countReplicas, keepPromise, compareEpochs, awaitStart, keepBothLists, doubtRestart, requireIntact, awaitFsync, /* Q1 to Q11 */
 	awaitWitness, witnessPromise, heedMark, inheritMark, awaitRejoin, fsyncFirst, fsyncAlone, doubtMarked,         /* W1 to W7 */
-	awaitSettled, renewID,         /* parts of Q6 and Q8 for which the code has no switch */
-	excuseDoubtful, excuseNewcomer /* no rules of the protocol, but the assumptions at isExcused */
+	fsyncChange,           /* Q12 */
+	awaitSettled, renewID, /* parts of Q6 and Q8 for which the code has no switch */
+	excuseDoubtful         /* no rule of the protocol, but the assumption at isExcused */
 }
 #define keeps(name) (OMIT != name)
 
@@ -158,6 +159,7 @@ hidden byte i, j, m, e, v, set, voters, teller, prefix, best, result, committed,
 /* ---- Quorums. l is a list, and behind its mark. With k = 1, a write needs two members, and an election all but one. ---- */
 
 #define members(g)        (g.old | g.new | g.outsider)
+#define isJoint(g)        (g.old && g.new)
 #define marked(g)         (g.behindOld | g.behindNew)
 #define inSync(l, behind) without(l, WITNESSES | (behind))
 #define oldList(g)        (keeps(keepBothLists) || !g.new -> g.old : 0)
@@ -200,10 +202,11 @@ inline copy(source, least, epoch) {
 	fi
 }
 
-/* An fsync, or the end of a rewrite, is a step if it makes the server intact (Q11), or if commits wait for it (W6). See restart for others. */
+/* An fsync, or the end of a rewrite, is a step if it makes the server intact (Q11), or if commits (W6) or a change (Q12) wait for it.
+ * See restart for others. */
 #define mayBeIntact (me.complete && !(marked(myGroup) & self && keeps(doubtMarked))) /* W7 */
 #define mayFsync (!me.intact && mayBeIntact && restarts < RESTARTS && !isWitness || \
-	me.role == leading && myGroup.fsyncedBy == self && me.aof != me.data)
+	(me.role == leading && myGroup.fsyncedBy == self || me.intact && isCurrent && isJoint(myGroup)) && me.aof != me.data)
 inline fsync() {
 	when(keeps(awaitFsync) || me.intact, me.aof = me.data);
 	me.intact = me.intact || mayBeIntact
@@ -286,13 +289,11 @@ inline voteResult(c) {
 	when(i < result, result = i)
 }
 
-/* ASSUMPTIONS. The design accepts that a doubtful election loses writes that crashes have taken from too many disks: from more than k, or
+/* ASSUMPTION. The design accepts that a doubtful election loses writes that crashes have taken from too many disks: from more than k, or
  * from any if the election does without a data member. No election is excused while no crash has lost data, so with appendfsync always
- * none is. After an excused one, noWriteLost still covers the writes that a lone master has fsynced, unless the change of members adds a
- * data server. That one may be intact from an earlier fsync, and become a member before it has fsynced these writes. */
+ * none is. After an excused one, noWriteLost still covers the writes that a lone master has fsynced. */
 #define isExcused(c) (result == doubtful && lossyRestarts > (allAnswered(c) -> 1 : 0) && keeps(excuseDoubtful))
-#define stillCovered (without(NEW, OLD | WITNESSES) && keeps(excuseNewcomer) -> 0 : loneWrites)
-#define hasAll(data, due, excused) contains(data, (lossAccepted || excused -> due & stillCovered : due))
+#define hasAll(data, due, excused) contains(data, (lossAccepted || excused -> due & loneWrites : due))
 
 #define checkWrites(holds) noWriteLost = holds || !(CHECKS & 1); assert(noWriteLost)
 
@@ -391,7 +392,7 @@ inline newVersion(n, from) {
 	versions[n].new = versions[from].new; versions[n].behindNew = versions[from].behindNew;
 	versions[n].fsyncedBy = versions[from].fsyncedBy; versions[n].outsider = without(self, versions[n].old | versions[n].new);
 	me.group = n;
-	me.hasVersion = self; me.hasBoth = self; me.changedEnd = writes(me.data)
+	me.hasVersion = self; me.hasBoth = 0; me.changedEnd = writes(me.data)
 }
 
 inline change() { v = me.group; newVersion(v + 1, v) }
@@ -452,10 +453,13 @@ inline clearMark(n) {
 #define masterGroup versions[master.group]
 #define followsIt   (me.role == following && me.promised == master.promised)
 #define isInTerm    (followsIt && reached(me.data) == master.promised)
+/* Q12: an intact server settles a joint configuration only with what it has fsynced. */
+#define settlesWith (me.intact && isJoint(masterGroup) && keeps(fsyncChange) -> me.aof : me.data)
 inline hear() {
 	when(isInTerm, master.have[_pid] = max(master.have[_pid], me.data));
 	when(me.group == master.group && (followsIt || isWitness), master.hasVersion = master.hasVersion | self);
-	when(me.group == master.group && isInTerm && contains(me.data, master.changedEnd), master.hasBoth = master.hasBoth | self)
+	when(me.group == master.group && (isInTerm || m == _pid) && contains(settlesWith, master.changedEnd),
+		master.hasBoth = master.hasBoth | self)
 }
 
 /* W1: writes stop waiting for a marked member when two members of each list that marks it have stored the version. */
