@@ -724,7 +724,7 @@ func TestAOFTurnedOffDuringRestart(t *testing.T) {
 func TestAOFThatIsTurnedOffCountsAsOff(t *testing.T) {
 	s := servertest.Start(t, "appendonly yes")
 	c := s.Dial()
-	release := s.Server.HoldLog()
+	release := s.Server.HoldAOF()
 	defer release()
 	c.Want("+OK", "CONFIG", "SET", "appendonly", "no")
 	if c.Info("aof_enabled") != "0" {
@@ -736,7 +736,7 @@ func TestAOFThatIsTurnedOffCountsAsOff(t *testing.T) {
 func TestAOFThatIsTurnedOnDelaysTheEndAtOnce(t *testing.T) {
 	s := servertest.Start(t)
 	c := s.Dial()
-	release := s.Server.HoldLog()
+	release := s.Server.HoldAOF()
 	defer release()
 	c.Want("+OK", "CONFIG", "SET", "appendonly", "yes")
 	c.Want("-ERR Errors trying to SHUTDOWN. Check logs.", "SHUTDOWN", "NOSAVE")
@@ -746,7 +746,7 @@ func TestAOFThatIsTurnedOnDelaysTheEndAtOnce(t *testing.T) {
 func TestTooManyChangesOfTheAOF(t *testing.T) {
 	s := servertest.Start(t)
 	c := s.Dial()
-	release := s.Server.HoldLog()
+	release := s.Server.HoldAOF()
 	const refused = "-ERR CONFIG SET failed (possibly related to argument 'appendonly') - too many AOF writes are pending"
 	last, reply := "no", ""
 	for i := 0; reply != refused && i < 1000; i++ {

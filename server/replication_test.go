@@ -81,7 +81,7 @@ func TestFileNamesTheReplIDOfItsData(t *testing.T) {
 		}
 		return bytes.Contains(file, []byte(id))
 	}
-	release := in.Server.HoldLog() // the data cannot be replaced before the AOF has ended
+	release := in.Server.HoldAOF() // the data cannot be replaced before the AOF has ended
 	c.Want("+OK", "REPLICAOF", "127.0.0.1", port)
 	await(t, func() bool { return strings.Contains(in.Log.String(), "Flushing old data") })
 	id := master.Info("master_replid")
