@@ -30,6 +30,9 @@ func (a *AOF) SyncedAsPromised() int64 {
 	return a.synced()
 }
 
+// FsyncSuspended reports whether no-appendfsync-on-rewrite puts off the next fsync until a rewrite or a save ends. Any goroutine.
+func (a *AOF) FsyncSuspended() bool { return a.noFsyncNow() }
+
 // SetVouched says whether the group file may call this member intact. If so, Durable returns no offset unless AOFCurrent holds.
 func (a *AOF) SetVouched(vouched bool) {
 	if was := a.vouched.Swap(vouched); was && !vouched {

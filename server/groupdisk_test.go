@@ -34,6 +34,25 @@ func formGroup(t *testing.T, master *servertest.Conn, replicas ...*servertest.Co
 	await(t, func() bool { return master.Do("SET", "n", "0") == "+OK" })
 }
 
+// A change of members waits for an fsync, but not for one that the operator has put off. Until it ends, one more failure stops the group.
+func TestChangeOfMembersDoesNotWaitForASave(t *testing.T) {
+	t.Parallel()
+	lines := []string{"min-sync-restart-wait 30", "no-appendfsync-on-rewrite yes"}
+	start := func() *servertest.Conn { return servertest.Start(t, memberWithLongTimeout(t, lines...)...).Dial() }
+	master, replica := start(), start()
+	formGroup(t, master, replica)
+	awaitInfo(t, replica, "sync_intact", "1")
+
+	replica.Want("+OK", "CONFIG", "SET", "rdb-key-save-delay", "1000000000")
+	defer replica.Do("CONFIG", "SET", "rdb-key-save-delay", "0")
+	replica.Do("BGSAVE")
+	awaitInfo(t, replica, "rdb_bgsave_in_progress", "1")
+	master.Want("+OK", "SET", "not", "fsynced")
+	formGroup(t, master, start())
+	awaitInfo(t, master, "sync_members", "3")
+	awaitInfo(t, master, "sync_members_changing", "0")
+}
+
 func TestSuccessorConfirmsOnlyWhatItsGroupHasCommitted(t *testing.T) {
 	t.Parallel()
 	d := newSlowDisk()

@@ -229,6 +229,7 @@ func (w world) View() rules.View {
 	v.End = w.Engine.Feed.Settle()
 	v.Logged = w.Files.AOFWanted()
 	v.AOF = rules.AOF{OwnerToken: w.Files.OwnerToken(), Current: w.Files.AOFCurrent(), Synced: w.Files.SyncedAsPromised()}
+	v.AOF.Suspended = w.Files.FsyncSuspended()
 	v.GrantedAt = w.Repl.GrantedAt() + 1
 	v.Place = w.Place()
 	v.DiskFailing = w.Serving().Reason == serving.DiskFailing

@@ -21,6 +21,7 @@ type AOF struct {
 	OwnerToken string
 	Current    bool  // every write that the server acknowledges goes to the AOF that a start would load
 	Synced     int64 // offset up to which the stream is fsynced; the largest number with appendfsync no
+	Suspended  bool  // no-appendfsync-on-rewrite puts off the next fsync
 }
 
 // intactness is a member's place in the diagram above.
@@ -58,9 +59,10 @@ func (m *Machine) watchAOF() {
 }
 
 // unsyncedBytes returns how much of the end of its data this server could lose in a crash, and still start intact. A server that is neither
-// intact nor about to be has none: it first fsyncs all that it has now.
+// intact nor about to be has none: it first fsyncs all that it has now. Nor does one report any whose operator has put off the fsync, as
+// with appendfsync no. A change of members would otherwise last as long as a save, and tolerate fewer failures meanwhile.
 func (m *Machine) unsyncedBytes() int64 {
-	if in := &m.data.intact; !in.holds && !in.syncing {
+	if in := &m.data.intact; !in.holds && !in.syncing || m.view.AOF.Suspended {
 		return 0
 	}
 	return m.view.End - min(m.view.AOF.Synced, m.view.End)
