@@ -39,6 +39,19 @@ func TestInitChangesTheHosts(t *testing.T) {
 	}
 }
 
+func TestMistypedNewHostIsNoReasonToDeleteTheDirectory(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "shop")
+	var out strings.Builder
+	for _, hosts := range []string{"a,b,c", "a,b,c,dd", "a,b,c,d"} {
+		out.Reset()
+		initWith(nil, []string{"cluster", dir, "--no-tls", "--hosts", hosts}, "", &out, &out)
+	}
+	if says := out.String(); !strings.Contains(says, "add --remove dd") || strings.Contains(says, "delete") {
+		t.Errorf("init says: %s", says)
+	}
+}
+
 func TestStepsOfARotationKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "shop")

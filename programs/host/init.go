@@ -274,8 +274,12 @@ func (p *project) allows(o *initOptions) error {
 		case slices.Contains(other, m.Name):
 			return fixed("move the host " + m.Name + " to the other site; it stays in " + option + " whichever site is active")
 		case own != nil && !slices.Contains(own, m.Name) && !slices.Contains(o.remove, m.Name):
-			return fmt.Errorf("%s cannot leave out the host %s. To remove or replace it, add --remove %[2]s. "+
-				"If no host is installed yet, delete the directory instead, and begin again", option, m.Name)
+			// The directory has the only copy of the CA's key. One that was changed since the first init is probably in use.
+			advice := ""
+			if len(p.history) <= 1 {
+				advice = ". If no host is installed yet, delete the directory instead, and begin again"
+			}
+			return fmt.Errorf("%s cannot leave out the host %s. To remove or replace it, add --remove %[2]s%s", option, m.Name, advice)
 		}
 	}
 	return nil
