@@ -94,7 +94,9 @@ func (w *world) cutPower(s *server) {
 // changeWitnessGroup replaces, adds or removes a server of a group that is in sync. Further faults may come at once.
 func (w *world) changeWitnessGroup(s *server) {
 	l := w.inSync()
-	isNew := func(o *server) bool { return !o.isWitness && o.disk.Group.Name != w.group }
+	isNew := func(o *server) bool { // a Save that has failed may have reached the disk, but the machine has not joined then
+		return !o.isWitness && (o.disk.Group.Name != w.group || o.up && o.m.state.Group.Name != w.group)
+	}
 	switch what := w.random.Intn(7); {
 	case l == nil || !s.up:
 	case slices.ContainsFunc(w.servers, isNew): // two servers without files cannot know of a group that they do not reach
