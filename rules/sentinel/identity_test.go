@@ -12,6 +12,7 @@ const (
 	foreignData = "dataset_id:other;dataset_established:1;db0:keys=9;master_replid:x;master_repl_offset:900;"
 	ourGroup    = "sync_promise:holds;sync_members:3;sync_group:ours;"
 	linkDown    = "master_link_status:down;"
+	neverLinked = linkDown + "master_link_down_since_seconds:-1;"
 )
 
 func infoLines(fields string) string { return strings.ReplaceAll(fields, ";", "\r\n") }
@@ -143,6 +144,66 @@ func TestReplicaThatKeptRunningOutranksSwappedServers(t *testing.T) {
 		if restarted.was("SLAVEOF NO ONE") || !running.was("SLAVEOF NO ONE") {
 			t.Errorf("after %d ms:\n%s", watchedMs, s.log())
 		}
+	}
+}
+
+// laterStreams are positions ahead of the snapshot of ourData, by the number of failovers since it. INFO names only one former ID.
+var laterStreams = []string{
+	"master_repl_offset:200;slave_repl_offset:200;",
+	"master_repl_offset:200;slave_repl_offset:200;master_replid:i;master_replid2:h;second_repl_offset:151;",
+	"master_repl_offset:200;slave_repl_offset:200;master_replid:j;master_replid2:i;second_repl_offset:181;",
+}
+
+// A replica starts from its snapshot at the master's address, and the master starts empty at the replica's.
+func TestSnapshotFromBeforeAFailoverDoesNotReplaceARunningReplica(t *testing.T) {
+	for failovers, stream := range laterStreams {
+		running := puppetReplica("e", ourData+stream)
+		s := watchPair(t, puppetMaster("a", ourData+stream), puppetReplica("b", ourData+stream), "sentinel known-replica m1 10.0.0.3 6379")
+		s.up["10.0.0.3"] = running
+		s.run(5000)
+
+		running.says += infoLines(linkDown)
+		restarted := puppetReplica("d", ourData+neverLinked)
+		s.replace("10.0.0.1", restarted)
+		s.replace("10.0.0.2", puppetMaster("c", "dataset_id:ours;master_replid:new;master_repl_offset:0;"))
+		s.run(8000)
+		if restarted.was("SLAVEOF NO ONE") || !running.was("SLAVEOF NO ONE") {
+			t.Errorf("after %d failovers:\n%s", failovers, s.log())
+		}
+	}
+}
+
+// The master starts from its snapshot, and with a configuration from the time when it was a replica.
+func TestCircleIsNotBrokenByARollback(t *testing.T) {
+	for failovers, stream := range laterStreams {
+		running := puppetReplica("b", ourData+stream)
+		s := watchPair(t, puppetMaster("a", ourData+stream), running)
+		s.run(5000)
+
+		running.says += infoLines(linkDown)
+		restarted := puppetReplica("c", ourData+neverLinked+"master_host:10.0.0.2;")
+		s.replace("10.0.0.1", restarted)
+		s.run(30_000)
+		if restarted.was("SLAVEOF NO ONE") || !running.was("SLAVEOF NO ONE") {
+			t.Errorf("after %d failovers:\n%s", failovers, s.log())
+		}
+	}
+}
+
+// A replica that has missed two failovers has kept running too, but is behind the snapshot.
+func TestReplicaThatMissedFailoversDoesNotOutrankASnapshot(t *testing.T) {
+	running := puppetReplica("e", ourData)
+	current := ourData + laterStreams[2]
+	s := watchPair(t, puppetMaster("a", current), puppetReplica("b", current), "sentinel known-replica m1 10.0.0.3 6379")
+	s.up["10.0.0.3"] = running
+	s.run(5000)
+
+	restarted := puppetReplica("d", current+neverLinked)
+	s.replace("10.0.0.1", restarted)
+	s.replace("10.0.0.2", puppetMaster("c", "dataset_id:ours;master_replid:new;master_repl_offset:0;"))
+	s.run(3000)
+	if !restarted.was("SLAVEOF NO ONE") || running.was("SLAVEOF NO ONE") {
+		t.Error(s.log())
 	}
 }
 

@@ -271,7 +271,8 @@ func (w *Watch) deadEnd(p *plan) string {
 		follows := w.replicaAt(m, m.address(n.masterHost, n.masterPort))
 		circle := follows != nil && follows.saysReplica && follows.infoAt >= since
 		timedOut := circle && p.reached(since+4*m.timing.PublishPeriod+1)
-		if timedOut && w.isCurrent(since) && n.inferiority() == "" {
+		keepsData := n.syncEnabled || !n.wouldRollBack() // a member of a group gets the newest data in its election
+		if timedOut && w.isCurrent(since) && n.inferiority() == "" && keepsData {
 			return "follows its own replica"
 		}
 	}

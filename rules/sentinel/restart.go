@@ -180,10 +180,21 @@ func (w *Watch) movedMaster() *Node {
 	return w.replicas[i]
 }
 
-// lacksDataOf reports whether other has more of a stream that n has had too, or has keys while n has started empty.
+// lacksDataOf reports whether other has more of a stream that n has had too, continues n's stream, or has keys while n has started empty.
 func (n *Node) lacksDataOf(other *Node) bool {
 	if reach, ok := n.position.Reach(other.position.ID); ok {
 		return other.offset > max(reach, 1)
+	}
+
+	switch lineage.Compare(n.position, other.position) {
+	case lineage.Behind:
+		return true
+	case lineage.Unrelated:
+		// INFO names only one former replication ID, so a snapshot from two failovers ago seems unrelated. Offsets continue across
+		// failovers, but may begin anew at a restart, so they count only in favor of a server that has replicated since its start.
+		if other.replicated && !n.replicated && other.offset > n.offset {
+			return true
+		}
 	}
 	return other.hasKeys && !n.hasKeys
 }
