@@ -151,11 +151,17 @@ func (w *Watch) detectDataLoss() {
 		}
 	}
 
+	// A later offset of a replica may come from new writes. A member of a group fetches the end that it has lost, unless it was
+	// restored from a backup, which a failover would undo.
+	behind := kept > n.offset && n.members <= 1
 	lost := kept > 1 && !n.hasKeys
-	if n.position.Continues(n.lostReplID) {
-		// A later offset of a replica may come from new writes. A member of a group fetches the end that it has lost, unless it was
-		// restored from a backup, which a failover would undo.
-		lost, awaited = kept > n.offset && n.members <= 1, false
+	switch {
+	case n.position.Continues(n.lostReplID):
+		lost, awaited = behind, false
+	case n.position.Parent().Known():
+		// A snapshot from before a failover has an earlier replication ID, but offsets continue across failovers. Without any former ID
+		// the offset says nothing: Redis begins at 0 after it has loaded a complete AOF.
+		lost = lost || behind
 	}
 	if n.lostData != lost {
 		n.lostData = lost

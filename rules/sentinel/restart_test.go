@@ -20,6 +20,32 @@ func TestEmptyMasterIsJudgedByFreshInfoOfItsReplicas(t *testing.T) {
 	})
 }
 
+// A Redis master crashes and restarts at once. Its snapshot may be from the time when it was a replica.
+func TestMasterThatRestartsFromAnOldSnapshotIsFailedOver(t *testing.T) {
+	const redisData = "db0:keys=5;master_replid:h;"
+	for _, test := range []struct {
+		name, loaded string
+		replaced     bool
+	}{
+		{"an old snapshot", "master_repl_offset:100;master_replid2:h;second_repl_offset:101;", true},
+		{"an AOF, which has no replication ID", "master_repl_offset:0;", false},
+		{"all data, after two restarts", "master_repl_offset:200;master_replid2:between;second_repl_offset:201;", false},
+	} {
+		for failovers, stream := range laterStreams {
+			running := puppetReplica("b", redisData+stream)
+			s := watchPair(t, puppetMaster("a", redisData+stream), running)
+			s.run(5000)
+
+			running.says += infoLines(linkDown)
+			s.replace("10.0.0.1", puppetMaster("c", redisData+"master_replid:new;"+test.loaded))
+			s.run(4000) // after repl-diskless-sync-delay the replica would lose its data
+			if running.was("SLAVEOF NO ONE") != test.replaced {
+				t.Errorf("with %s, after %d failovers:\n%s", test.name, failovers, s.log())
+			}
+		}
+	}
+}
+
 // kvorum restore restarts a master with a recent backup, which has the replicas' replication ID and a lower offset.
 func TestRestoredMemberOfAGroupIsNotFailedOver(t *testing.T) {
 	for members, wantLost := range map[int]bool{0: true, 1: true, 3: false} {
