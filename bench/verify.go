@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"regexp"
 	"strconv"
 	"time"
@@ -20,6 +21,10 @@ var allEqual = regexp.MustCompile(`: (\d+) equal, 0 different, 0 not compared\n`
 // verification compares kvorum verify with kvorum cluster import of the same keys, and shows what it costs other clients.
 func verification(r *run) {
 	sides := r.kvorumAnd()
+	if r.earlier != "" && !r.hasVerify(r.earlier) {
+		fmt.Println("the earlier build has no verify, and takes no part")
+		sides = sides[:1]
+	}
 	source := r.start(sides[0].Program)
 	r.fill(source, setOf(movedSize), verifiedKeys)
 	r.scope(func() {
@@ -31,6 +36,9 @@ func verification(r *run) {
 	r.follow(r.start(sides[0].Program), source)
 	r.compareVerify("`verify` of a replica, 1 M keys", sides, source, source.Addr)
 }
+
+// hasVerify reports whether a build of kvorum has the program verify, which came with 0.5.0.
+func (r *run) hasVerify(binary string) bool { return r.command(binary, "help", "verify").Run() == nil }
 
 // compareVerify adds the rows of one command line. The other clients are those of source.
 func (r *run) compareVerify(title string, sides []*side, source *launch.Server, args ...string) {
