@@ -47,6 +47,7 @@ for group in "$@"; do
 	containers) want umoci umoci; want nsenter util-linux ;;
 	hosts) PATH=$PATH:/usr/sbin want debootstrap debootstrap; want nsenter util-linux ;;
 	model) want spin spin ;;
+	bench) want etcd etcd-server; PATH=$PATH:/usr/sbin want nft nftables; PATH=$PATH:/usr/sbin want mkfs.ext4 e2fsprogs ;;
 	coordinators) want etcd etcd-server; [ -e /usr/share/java/zookeeper.jar ] || need+=(zookeeper) ;;
 	*) echo "There is no group of programs called $group." >&2 && exit 2 ;;
 	esac

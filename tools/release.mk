@@ -3,7 +3,8 @@
 #   make release-check    .ci/run, sim, lab, model, soak, histories, upgrade-test, hosts-test, arm64-test and bench-released, one after
 #                         the other. It takes hours, resumes where it was interrupted, and ends with one table; needs root and micromamba
 #   make upgrade-test     the last release opens our files, and its deployments are upgraded under load
-#   make bench-released   prints the tables of make bench, also relative to the last release
+#   make bench-released   prints the tables of make bench, also relative to the last release. Two tables fail unless BENCHFLAGS
+#                         has -json-module and -bloom-module (docs/benchmarks.md), so give these to release-check as well
 #   make image            container images for amd64 and arm64 in dist/image; ARCHS=amd64 for one
 #   make image-test       unpacks and starts them as Docker would, the one for the other processor
 #                         if qemu-user-static is installed; needs root
@@ -23,11 +24,12 @@ release-check:
 ci:
 	env -u GOFLAGS -u CGO_ENABLED -u MAKEFLAGS -u MAKELEVEL .ci/run
 
-# The binary of the last release gets its full version, by which the tests tell it from this one.
-bin/kvorum-$(RELEASED):
+# The binary of the last release gets its full version, by which the tests tell it from this one. It is compiled with its own
+# profile, as it was released: without one it is slower, which would hide regressions from bench-released.
+bin/kvorum-$(RELEASED): tools/release.mk
 	src=$$(mktemp -d); trap 'rm -rf "$$src"' EXIT; git archive $(RELEASED) | tar -x -C "$$src"; \
 		version=$$(tools/version.sh "$$($(READ_RELEASE) "$$src/server/main.go")" $(RELEASED)); \
-		GOFLAGS=-trimpath $(GO) -C "$$src" build -ldflags "-X kvorum/server.Version=$$version" -o '$(CURDIR)/$@' ./cmd/kvorum
+		GOFLAGS=-trimpath $(GO) -C "$$src" build -pgo=$(PROFILE) -ldflags "-X kvorum/server.Version=$$version" -o '$(CURDIR)/$@' ./cmd/kvorum
 
 upgrade-test: export KVORUM_SERVER ?= $(CURDIR)/bin/kvorum
 upgrade-test: export KVORUM_RELEASED := $(CURDIR)/bin/kvorum-$(RELEASED)
@@ -36,6 +38,7 @@ upgrade-test: deps build bin/kvorum-$(RELEASED)
 	$(LONGTEST) -count=1 $(TESTFLAGS) ./test/quorum $(SHARE) -run Operator -step upgrade -deployments 12
 
 bench-released: build peers bin/kvorum-$(RELEASED)
+	@tools/deps.sh bench
 	$(GO) run ./bench -peers '$(PEERS)' -page= -earlier bin/kvorum-$(RELEASED) $(BENCHFLAGS)
 
 REDIS_LINKS := redis-server redis-sentinel redis-cli redis-benchmark redis-check-rdb redis-check-aof
