@@ -90,6 +90,8 @@ type Ctx struct {
 	EventFields []string
 	// Feed takes effects; nil while neither an AOF nor a replica needs them.
 	Feed Effects
+	// OnRemoval is called when Feed has got the removal of a key, or of some of its fields, that no command has asked for.
+	OnRemoval func(k keyspace.Key)
 
 	// Dirty counts changes of the data for rdb_changes_since_last_save. A request that has changed
 	// something is fed as the client sent it, unless its handler has called Effect.
@@ -377,7 +379,7 @@ func (c *Ctx) Expire(db *keyspace.DB, k keyspace.Key, e keyspace.Entry) {
 		// A command that works with the key as absent (SUNIONSTORE) is fed as it is, so the key
 		// must be gone, too, where the command is replayed. Such a command has waited for other
 		// long commands on its keys, so it does no harm to feed the removal twice.
-		c.feedRemoval(db, k, c.LazyExpire)
+		c.feedRemoval(db, Removal(c.LazyExpire), k)
 	}
 	if kept {
 		return
@@ -405,7 +407,7 @@ func (c *Ctx) writesInScript() bool {
 // Evict removes a key to free memory. lazy tells that the removal is fed as UNLINK, else as DEL.
 func (c *Ctx) Evict(db *keyspace.DB, k keyspace.Key, e keyspace.Entry, lazy bool) {
 	if c.Feed != nil {
-		c.feedRemoval(db, k, lazy)
+		c.feedRemoval(db, Removal(lazy), k)
 	}
 	if c.NotifyMask&NotifyEvicted != 0 {
 		c.OnEvent(NotifyEvicted, "evicted", k.Bytes, db.Index())
@@ -415,11 +417,13 @@ func (c *Ctx) Evict(db *keyspace.DB, k keyspace.Key, e keyspace.Entry, lazy bool
 	c.remove(db, k, e)
 }
 
-// feedRemoval feeds that a key is removed which no command wants to delete.
-func (c *Ctx) feedRemoval(db *keyspace.DB, k keyspace.Key, lazy bool) {
+// feedRemoval feeds a command that removes a key, or fields of it, which no command wants to delete.
+func (c *Ctx) feedRemoval(db *keyspace.DB, name []byte, k keyspace.Key, fields ...[]byte) {
+	c.words = append(append(c.words[:0], name, k.Bytes), fields...)
 	c.Unasked = true
-	c.Feed.Append(db.Index(), Removal(lazy), k.Bytes)
+	c.Feed.Append(db.Index(), c.words...)
 	c.Unasked = false
+	c.OnRemoval(k)
 }
 
 // remove deletes a key that no command wants to delete.

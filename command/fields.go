@@ -59,8 +59,7 @@ func FeedGone(c *Ctx, k keyspace.Key, e keyspace.Entry, field []byte) {
 	}
 	h := hash.Open(e.Rec)
 	if expiry, ok := h.Expiry(field); ok && expiry != 0 && expiry < c.Now {
-		c.words = append(c.words[:0], hdelName, k.Bytes, field)
-		c.Feed.Append(c.DB.Index(), c.words...)
+		c.feedRemoval(c.DB, hdelName, k, field)
 	}
 }
 
@@ -89,8 +88,7 @@ func (c *Ctx) expireFields(db *keyspace.DB, k keyspace.Key, e keyspace.Entry, li
 	n := h.Expire(c.Now, limit, func(field []byte) {
 		c.NoteField(field)
 		if c.Feed != nil {
-			c.words = append(c.words[:0], hdelName, k.Bytes, field)
-			c.Feed.Append(db.Index(), c.words...)
+			c.feedRemoval(db, hdelName, k, field)
 		}
 	})
 	c.St.ExpiredFields += uint64(n)

@@ -61,6 +61,9 @@ const (
 
 	// Loads marks a command by which data arrive in bulk, as in a load. It is for the engine, as Grows is.
 	Loads Flags = 1 << 28
+
+	// Acted is in no row. In Session.Ran it says that a request has changed data or published a message, so that it must not be repeated.
+	Acted Flags = 1 << 27
 )
 
 var flagNames = [flagCount]string{

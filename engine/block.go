@@ -34,6 +34,7 @@ func (wq *waiterQueue) wait(s *command.Session) {
 	}
 	b := &command.Waiter{Sess: s, Copy: *s, Spec: c.Spec, UntilMs: until, AgainMs: again}
 	b.Owner = b
+	b.Copy.Ran = 0
 	b.Gone = c.Spec.WaitsGone
 	var q command.Txn
 	q.Add(c.Spec, c.Spec.Flags, args)
@@ -247,6 +248,7 @@ func (w *Worker) Released(s *command.Session) {
 		if s.Unfinished != nil {
 			s.Unfinished.Refused = b.Refused
 		}
+		s.Ran |= b.Copy.Ran & command.Acted
 		w.place.enter()
 		w.e.KS.Leave(&b.Wait)
 		w.place.leave()

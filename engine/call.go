@@ -23,6 +23,7 @@ import (
 //   - it prepares the context: session, row, arguments, keys;
 //   - it frees the temporary copies of compressed values, and ends the account of working memory;
 //   - it counts the changes and feeds the effects, as one unit if there are several;
+//   - it records what min-sync-replicas needs: which keys have changed, and whether the request may be repeated;
 //   - it remembers which keys a client that caches has read;
 //   - it tells the clients in MONITOR, unless they have heard of the command before.
 //
@@ -54,6 +55,13 @@ func (w *Worker) call(s *command.Session, spec *command.Spec, args [][]byte, key
 	}
 	if c.Dirty > 0 {
 		w.feed()
+	}
+	changed := c.Dirty > 0 || c.EffectCount() > 0
+	if changed && w.recorder.on {
+		w.recorder.noteChange(spec, keys)
+	}
+	if spec.Flags&(command.Write|command.Relays) != 0 && hasActed(s, spec, changed) {
+		s.Ran |= command.Acted
 	}
 	if w.recorder.on && w.mayBeRetry(spec) {
 		w.recorder.noteNoOp()

@@ -176,7 +176,7 @@ type Engine struct {
 	slow      slowScripts
 	hotSpots  [spotCount]spotQueue
 
-	// KeyPositions says which keys of a replica may have uncommitted writes.
+	// KeyPositions says which keys may have uncommitted writes.
 	KeyPositions KeyPositions
 
 	largeReads [keyspace.ShardCount]largeReads // by shard
@@ -190,6 +190,7 @@ const feedWindow = 1 << 20
 func New(ks *keyspace.Keyspace, table *command.Table, c clock.Clock, hooks Hooks) *Engine {
 	e := &Engine{KS: ks, Table: table, Feed: feed.New(0, feedWindow), clock: c, hooks: hooks}
 	e.gate.Init()
+	e.KeyPositions.feed = e.Feed
 	e.Register = tally.NewRegister(len(table.Specs()))
 	e.Functions = script.NewFunctions(command.RedisVersion, command.RedisVersionNumber)
 	e.Users = acl.New(table.ForRules())

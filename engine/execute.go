@@ -41,7 +41,9 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 		if w.admission.forbids(s, spec, flags, args) {
 			return
 		}
-		counted = w.admission.countedFlags(s, spec, keys)
+		if w.admission.promisesNothing(s, spec) {
+			counted = 0
+		}
 	}
 	if (w.maintainer.Limited() || s.Flags&command.Internal != 0) && w.lacksMemory(s, spec, flags, args) {
 		return
@@ -56,6 +58,9 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 	if s.Txn != nil && w.queue(s, spec, flags, args) {
 		return
 	}
+	if flags&command.ReadOnly != 0 && w.e.KeyPositions.complete.Load() && w.noteRead(s, spec, keys) {
+		counted &^= command.ReadOnly
+	}
 	failed, ran := false, true
 	s.Ran |= flags & counted
 	switch spec.Mode {
@@ -64,11 +69,7 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 			return
 		}
 		s.Ran |= dataFlags(s, spec, flags) & counted
-		if spec.Script != command.NoScriptArg && !w.master.scripted && s.Debugger == nil && w.scripting.known.isConfined(spec, args) {
-			failed, ran = w.scripting.runConfined(s, spec, args, keys)
-		} else {
-			failed, ran = w.runExclusively(s, spec, args, keys)
-		}
+		failed, ran = w.runConfinedOrExclusively(s, spec, args, keys)
 	case command.Transaction:
 		s.Ran |= dataFlags(s, spec, flags)
 		failed, ran = w.transaction.exec(s, spec, args)
@@ -86,6 +87,14 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 	}
 	w.account(s, spec, args, failed)
 	w.out.Proto = s.Proto
+}
+
+// runConfinedOrExclusively runs a command of the mode Exclusive. A script that keeps to its keys needs only their locks.
+func (w *Worker) runConfinedOrExclusively(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key) (failed, ran bool) {
+	if spec.Script != command.NoScriptArg && !w.master.scripted && s.Debugger == nil && w.scripting.known.isConfined(spec, args) {
+		return w.scripting.runConfined(s, spec, args, keys)
+	}
+	return w.runExclusively(s, spec, args, keys)
 }
 
 // guarded refuses a command that the row keeps from the client, and reports

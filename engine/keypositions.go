@@ -2,119 +2,198 @@ package engine
 
 import (
 	"math"
+	"sync"
 	"sync/atomic"
 
 	"kvorum/command"
 	"kvorum/data/keyspace"
 	"kvorum/data/mem"
+	"kvorum/feed"
 )
 
-// With min-sync-replicas, a read at a replica waits only until the last writes to its own keys are committed. The stream records a key
-// before it changes it, and the frontend looks the key up after the read, so no change that the read has seen is missed.
+// With min-sync-replicas, a read waits only until the last changes of its own keys are committed.
+//
+// K1: a change is recorded before others can see it. A replica's stream records the keys of a command before it executes the command.
+// A master learns the position of a change only when the change is in the feed, and records it before it unlocks the keys (recorder.go).
+// K2: the frontend looks a key up after the read, so it misses no change that the read has seen.
+// K3: a change whose keys are not known, such as a flush, raises the floor, for which all keys wait.
+//
+// The positions are in a set-associative cache that ignores databases. An entry is one word, so that writers need no lock:
+//
+//	| position, 52 bits | tag of the key, 12 bits |
+//
+// K4: the position of an entry never decreases, and a new key replaces the oldest entry of its set. So a key without an entry has not
+// changed after the oldest one.
 
 const (
-	positionSets = 1 << 14 // takes 1 MB; with 10,000 uncommitted keys, one other key in 2,000 waits needlessly
-	positionWays = 4
+	positionSets = 1 << 13 // takes 512 KB; with 10,000 uncommitted keys, one other key in 3,000 waits needlessly
+	positionWays = 8       // a set fills one cache line
+	tagBits      = 12
+	tagMask      = 1<<tagBits - 1
 	readKeysMax  = 1024 // reads of more keys in one batch wait for all writes
 )
 
-// KeyPositions has, for each key, an upper bound of the position (see rules/quorum) at which the master's stream has last changed it.
-// It is a set-associative cache that ignores databases. Only the goroutine of the stream records; any may read.
+// KeyPositions numbers the changes of a server (see rules/quorum), and has for each key an upper bound of the position of its last
+// change. Any goroutine may use it, except where a method says otherwise.
 type KeyPositions struct {
-	sets  atomic.Pointer[[positionSets]positionSet] // nil until something is recorded
-	floor atomic.Uint64                             // bound for all keys; 0: nothing is known
-	piece uint64                                    // position of the running piece of the stream; 0: it is not recorded
+	feed  *feed.Feed
+	added atomic.Uint64 // positions that are no effects of the feed
+
+	switching sync.Mutex                                // orders Start and Stop
+	sets      atomic.Pointer[[positionSets]positionSet] // nil while changes are not recorded
+	complete  atomic.Bool                               // the floor and the sets cover all changes
+	floor     atomic.Uint64                             // bound for all keys
+
+	piece uint64 // position of the running piece of a master's stream; 0: it is not recorded
 }
 
-// positionSet fills one cache line. Its positions never decrease.
-type positionSet struct {
-	tags      [positionWays]atomic.Uint32
-	positions [positionWays]atomic.Uint64
-	evicted   atomic.Uint64 // bound for keys without an entry; stored before an entry is replaced, and loaded last
-	_         [8]byte
-}
+type positionSet [positionWays]atomic.Uint64
 
-// Invalidate says that data may have changed without a record. Nothing is known until the next BeginPiece. Any goroutine.
-func (p *KeyPositions) Invalidate() { p.floor.Store(0) }
+// Position returns the position of the newest change.
+func (p *KeyPositions) Position() uint64 { return p.PositionOf(p.feed.Taken()) }
 
-// BeginPiece has the writes of the stream recorded until EndPiece. before is the position of the data without them.
-func (p *KeyPositions) BeginPiece(before, position uint64) {
+// PositionOf returns the position of an effect of the feed that came after the last Advance.
+func (p *KeyPositions) PositionOf(effect uint64) uint64 { return effect + p.added.Load() }
+
+// Advance counts a change that is no effect of the feed. It is called before clients can see the change.
+func (p *KeyPositions) Advance() { p.added.Add(1) }
+
+// Start has changes recorded, unless they are already. All keys count as changed at the present position.
+func (p *KeyPositions) Start() {
+	if p.complete.Load() {
+		return
+	}
+	p.switching.Lock()
+	defer p.switching.Unlock()
 	if p.sets.Load() == nil {
 		p.sets.Store(new([positionSets]positionSet))
 	}
-	if p.floor.Load() == 0 {
-		p.floor.Store(before)
-	}
-	p.piece = position
+	// A writer that has found no sets had its position before, so the floor covers it.
+	p.raiseFloor(p.Position())
+	p.complete.Store(true)
 }
+
+// Stop says that data may change without a record. Until Start, reads wait for all changes.
+func (p *KeyPositions) Stop() {
+	p.switching.Lock()
+	defer p.switching.Unlock()
+	p.complete.Store(false)
+	p.sets.Store(nil)
+}
+
+// BeginPiece has the writes of a master's stream recorded at a position, until EndPiece. By the goroutine of the stream.
+func (p *KeyPositions) BeginPiece(position uint64) { p.piece = position }
 
 // EndPiece ends BeginPiece.
 func (p *KeyPositions) EndPiece() { p.piece = 0 }
 
 // Newest returns a position after which no key with one of these hashes has changed.
 func (p *KeyPositions) Newest(hashes []uint64) uint64 {
-	newest := p.floor.Load()
-	if newest == 0 {
+	// Newer sets may have replaced these before complete is loaded. Their floor then covers what these lack.
+	sets := p.sets.Load()
+	if sets == nil || !p.complete.Load() {
 		return math.MaxUint64
 	}
+	newest := p.floor.Load()
 	for _, hash := range hashes {
-		set, tag := p.locate(hash)
-		for i := range set.tags {
-			if set.tags[i].Load() == tag {
-				newest = max(newest, set.positions[i].Load())
-			}
-		}
-		newest = max(newest, set.evicted.Load())
+		index, tag := locate(hash)
+		newest = max(newest, sets[index].newest(tag))
 	}
 	return newest
 }
 
 // locate returns the set and the tag of a key. It mixes the hash, of which some bits are the same for all keys of a slot.
-func (p *KeyPositions) locate(hash uint64) (set *positionSet, tag uint32) {
+func locate(hash uint64) (set, tag uint64) {
 	hash = (hash ^ hash>>32) * 0x9e3779b97f4a7c15
-	return &p.sets.Load()[hash>>48%positionSets], uint32(hash)
+	return hash >> 48 % positionSets, hash >> 32 & tagMask
 }
 
-// prefetch starts to fetch the sets of keys that are about to be recorded.
+// newest returns the bound for a key.
+func (set *positionSet) newest(tag uint64) uint64 {
+	own := uint64(0)
+	for i := range set {
+		if entry := set[i].Load(); entry&tagMask == tag {
+			own = max(own, entry)
+		}
+	}
+	// The key may have lost its entry during the first loop. Only entries that are loaded afterwards are certain to be newer (K4).
+	oldest := uint64(math.MaxUint64)
+	for i := range set {
+		oldest = min(oldest, set[i].Load())
+	}
+	return max(own, oldest) >> tagBits
+}
+
+// record notes that a key has changed at a position.
+func (set *positionSet) record(tag, position uint64) {
+	for {
+		way, entry := set.entryFor(tag)
+		if set[way].CompareAndSwap(entry, max(position, entry>>tagBits)<<tagBits|tag) {
+			return
+		}
+	}
+}
+
+// entryFor returns the entry of a key, or else the oldest one.
+func (set *positionSet) entryFor(tag uint64) (way int, entry uint64) {
+	entry = math.MaxUint64
+	for i := range set {
+		next := set[i].Load()
+		if next&tagMask == tag {
+			return i, next
+		}
+		if next < entry {
+			way, entry = i, next
+		}
+	}
+	return way, entry
+}
+
+// prefetch starts to fetch the sets of keys that are about to be recorded or looked up.
 func (p *KeyPositions) prefetch(keys []keyspace.Key) {
-	if p.piece == 0 {
+	sets := p.sets.Load()
+	if sets == nil {
 		return
 	}
 	for i := range min(len(keys), hintMax) {
-		set, _ := p.locate(keys[i].Hash)
-		mem.PrefetchValue(set)
+		index, _ := locate(keys[i].Hash)
+		mem.PrefetchValue(&sets[index])
 	}
 }
 
-// recordKey notes that the running piece changes a key.
-func (p *KeyPositions) recordKey(hash uint64) {
-	set, tag := p.locate(hash)
-	// oldest has a position and, below it, its way. Finding the minimum then takes no branches, which would be unpredictable.
-	oldest := uint64(math.MaxUint64)
-	for i := range set.tags {
-		if set.tags[i].Load() == tag {
-			set.positions[i].Store(p.piece)
+// recordKey notes that the key with a hash has changed at a position.
+func (p *KeyPositions) recordKey(hash, position uint64) {
+	if sets := p.sets.Load(); sets != nil {
+		index, tag := locate(hash)
+		sets[index].record(tag, position)
+	}
+}
+
+// raiseFloor notes that any key may have changed at a position.
+func (p *KeyPositions) raiseFloor(position uint64) {
+	for {
+		floor := p.floor.Load()
+		if floor >= position || p.floor.CompareAndSwap(floor, position) {
 			return
 		}
-		oldest = min(oldest, set.positions[i].Load()*positionWays+uint64(i))
 	}
-	way := oldest % positionWays
-	set.evicted.Store(set.positions[way].Load())
-	set.tags[way].Store(tag)
-	set.positions[way].Store(p.piece)
+}
+
+// changesOnlyItsKeys reports whether a command can change no keys but those that it names. Keys that it finds expired are recorded by
+// themselves.
+func changesOnlyItsKeys(spec *command.Spec, keys []keyspace.Key) bool {
+	return len(keys) > 0 && (spec.Mode == command.LocksKeys || spec.Mode == command.FindsKeys)
 }
 
 // record notes what a command of the running piece may change.
 func (p *KeyPositions) record(spec *command.Spec, keys []keyspace.Key) {
 	switch {
-	case spec != nil && len(keys) > 0 && (spec.Mode == command.LocksKeys || spec.Mode == command.FindsKeys):
+	case spec != nil && changesOnlyItsKeys(spec, keys):
 		for _, key := range keys {
-			p.recordKey(key.Hash)
+			p.recordKey(key.Hash, p.piece)
 		}
 	case spec == nil || !changesNoKey(spec):
-		if floor := p.floor.Load(); floor != 0 {
-			p.floor.CompareAndSwap(floor, p.piece) // fails only after Invalidate
-		}
+		p.raiseFloor(p.piece)
 	}
 }
 
@@ -141,13 +220,12 @@ func (ms *masterStream) recordPositions(s *command.Session, spec *command.Spec, 
 	}
 }
 
-// noteRead adds the keys of a request to Session.ReadKeys if it reads nothing else at a replica, and reports whether it did.
-func (p *KeyPositions) noteRead(s *command.Session, spec *command.Spec, keys []keyspace.Key) bool {
-	if p.floor.Load() == 0 || len(keys) == 0 || len(s.ReadKeys)+len(keys) > readKeysMax {
+// noteRead adds the keys of a read to Session.ReadKeys if its reply needs to wait only for them, and reports whether it did.
+func (w *Worker) noteRead(s *command.Session, spec *command.Spec, keys []keyspace.Key) bool {
+	if len(keys) == 0 || len(s.ReadKeys)+len(keys) > readKeysMax || w.unusual&ownWrites != 0 || w.relays {
 		return false
 	}
-	readsOnlyItsKeys := spec.Flags&command.ReadOnly != 0 && spec.Mode == command.LocksKeys && !spec.MayBlock
-	if !readsOnlyItsKeys || s.Txn != nil {
+	if spec.Mode != command.LocksKeys || spec.MayBlock || s.Txn != nil {
 		return false
 	}
 	for _, key := range keys {

@@ -1,9 +1,6 @@
 package engine
 
-import (
-	"kvorum/command"
-	"kvorum/data/keyspace"
-)
+import "kvorum/command"
 
 // QuorumState says why a server that clients take for a master cannot serve them, because of min-sync-replicas. It does not concern a node
 // that its cluster knows as a replica.
@@ -52,15 +49,15 @@ func (ad *admission) promisesNothing(s *command.Session, spec *command.Spec) boo
 	return !v.Replica && len(v.Importing) == 0 && !v.HasSlots()
 }
 
-// countedFlags returns which flags of a request may let its reply wait for replicas. A read at a replica may wait only for its keys instead.
-func (ad *admission) countedFlags(s *command.Session, spec *command.Spec, keys []keyspace.Key) command.Flags {
-	if ad.promisesNothing(s, spec) {
-		return 0
+// hasActed reports whether a command that has just run, and that writes or publishes, has done what its client must not repeat. changed
+// says whether it has changed data.
+func hasActed(s *command.Session, spec *command.Spec, changed bool) bool {
+	if spec.Flags&command.Relays != 0 {
+		// Outside of scripts and transactions, the reply to PUBLISH is held only with those of other requests. A proxy sends these for
+		// other clients, and never repeats the PUBLISH itself.
+		return s.Flags&command.InExec != 0
 	}
-	if ad.unusual&(replica|ownWrites) == replica && !ad.relays && ad.e.KeyPositions.noteRead(s, spec, keys) {
-		return ^command.ReadOnly
-	}
-	return ^command.Flags(0)
+	return changed || s.Task != nil // a Task may still change data, here or at the target of MIGRATE
 }
 
 // dataFlags returns whether a request may change data (Write) or show some (ReadOnly, Shows). flags are those of the request.

@@ -132,6 +132,7 @@ func (w *Worker) init() {
 	w.scripting = scripting{w: w, e: e, known: knownScripts{conditions: &w.conditions, e: e}}
 	w.coroutine = scriptCoroutine{w: w}
 	w.tracker.init()
+	w.ctx.OnRemoval = w.recorder.noteRemoval
 	w.ctx.Held, w.ctx.ServeLater = w.locks.holds, w.waiters.serveLater
 	w.ctx.Feed, w.ctx.ReplyLarge = e.hooks.Feed, w.replyLarge
 	w.ctx.FindScript = w.scripting.known.scriptOf
@@ -256,6 +257,7 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 		need, w.batch.count = more, n
 		w.calls.noteWork(&w.batch, n, used)
 		w.batch.prefetch(s.DB)
+		w.e.KeyPositions.prefetch(w.batch.keys)
 		w.turn.see(w.batch.keys)
 		w.reporter.expect(used)
 		ran := 0

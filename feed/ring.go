@@ -172,6 +172,9 @@ func (r *Ring) End() {
 	r.group, r.lastChunk, r.count = nil, nil, 0
 }
 
+// GroupOpen reports whether a Begin has no End yet.
+func (r *Ring) GroupOpen() bool { return r.depth > 0 }
+
 // Drop forgets the effects of the open group. More may follow.
 func (r *Ring) Drop() {
 	if r.count == 0 {

@@ -24,7 +24,6 @@ type Commits struct {
 	renewAt     atomic.Int64
 	formerBelow atomic.Uint64
 
-	added        atomic.Uint64 // positions that are no effects of the feed
 	lastSequence atomic.Uint64 // newest sequence number that output has got
 	wanted       chan struct{}
 	f            *Frontend
@@ -88,13 +87,13 @@ func (s *Commits) load(m *quorum.Watermark) {
 func (s *Commits) Generation() uint32 { return s.generation.Load() }
 
 // Position returns the position of the newest change.
-func (s *Commits) Position() uint64 { return s.PositionOf(s.f.eng.Feed.Taken()) }
+func (s *Commits) Position() uint64 { return s.f.eng.KeyPositions.Position() }
 
 // PositionOf returns the position of an effect of the feed that came after the last Advance.
-func (s *Commits) PositionOf(effect uint64) uint64 { return effect + s.added.Load() }
+func (s *Commits) PositionOf(effect uint64) uint64 { return s.f.eng.KeyPositions.PositionOf(effect) }
 
 // Advance counts a change that is no effect of the feed. It is called before clients can see the change.
-func (s *Commits) Advance() { s.added.Add(1) }
+func (s *Commits) Advance() { s.f.eng.KeyPositions.Advance() }
 
 // Committed returns the position up to which changes are committed.
 func (s *Commits) Committed() uint64 { return s.committed.Load() }
@@ -130,7 +129,7 @@ func (cl *Client) shows() (w quorum.CommitWait) {
 	f := cl.state.f
 	s, ran, messages := &f.commits, cl.Ran, cl.showsMessages
 	if cl.mutedWrite {
-		ran |= command.Write
+		ran |= command.Write | command.Acted
 	}
 	cl.showsMessages, cl.mutedWrite = false, false
 	if !s.on() || cl.Import != nil {
@@ -144,10 +143,10 @@ func (cl *Client) shows() (w quorum.CommitWait) {
 		return w
 	}
 	w.Since, w.Position, w.Generation = f.Clock.MonoNs(), s.Position(), cl.generation
-	w.Wrote = ran&command.Write != 0
+	w.Wrote = ran&command.Acted != 0
 	var m quorum.Watermark
 	s.load(&m)
-	if onlyReadKeys && m.Mode == quorum.Replica && w.Position > m.Position {
+	if onlyReadKeys && w.Position > m.Position {
 		w.Position = min(w.Position, f.eng.KeyPositions.Newest(cl.ReadKeys))
 	}
 	if w.Begin(&m, cl.ID) {

@@ -252,7 +252,7 @@ func (cl *Client) ran(run directRun, count int, requests []byte, from int) (held
 	state, l := cl.state, cl.state.loop
 	cl.local.Ran(count)
 	if count == run.requests || !cl.local.Recover(requests, l.Out[from:]) {
-		if state.f.commits.on() && cl.Task == nil {
+		if state.f.commits.on() && cl.Task == nil && cl.Ran&command.Acted == 0 {
 			cl.local.Keep(requests)
 		}
 		return false

@@ -20,8 +20,8 @@ import (
 // clients, and the client gets its replies in fewer writes.
 //
 // The node may lose a slot between Direct and the execution. Recover then puts the requests into the session's queue as if a connection had
-// carried them, and the refused ones are sent again like any others. Retry does the same for reads whose replies the server withholds later,
-// because it has ceased to be the master before they were committed (min-sync-replicas).
+// carried them, and the refused ones are sent again like any others. Retry does the same for requests that have changed nothing, and whose
+// replies the server withholds later, because it has ceased to be the master before they were committed (min-sync-replicas).
 
 // Host is the server's record of a client of the plain port. It is the Data of the client's connection.
 type Host interface {
@@ -249,9 +249,9 @@ func (g *LocalClient) Recover(requests, replies []byte) bool {
 	return refused
 }
 
-// Keep copies the requests of the newest run if it only reads, for Retry. The server has executed them, and has made all their replies.
+// Keep copies the requests of the newest run for Retry. The server has executed them without a change, and has made all their replies.
 func (g *LocalClient) Keep(requests []byte) {
-	if !g.writes && len(requests) <= runBytesMax {
+	if len(requests) <= runBytesMax {
 		g.kept = append(g.kept, requests...)
 	}
 }

@@ -53,6 +53,15 @@ func NewPair(t testing.TB, families ...[]*command.Spec) *Pair {
 	return p
 }
 
+// NewMaster returns a server that feeds its effects and records their keys, as a master with min-sync-replicas does.
+func NewMaster(t testing.TB, families ...[]*command.Spec) *Server {
+	t.Helper()
+	s := newServer(t, systemClock(), keyspace.New(databases), families, func(*Server, *engine.Hooks) {})
+	s.Engine.Exclusive(s.Engine.Feed.Enable)
+	s.Engine.KeyPositions.Start()
+	return s
+}
+
 // Replicate has the replica execute all changes that the master has made since the last call.
 func (p *Pair) Replicate() {
 	p.Master.Engine.Feed.Merge()

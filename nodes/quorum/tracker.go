@@ -85,9 +85,7 @@ func (t *sharedTracker) apply(r rules.Rule) {
 	if t.tracker.NeedsPosition(r) {
 		t.commits.Advance()
 	}
-	if t.tracker.Mode() == rules.Plain || r.Mode == rules.Plain || t.tracker.Tally() != nil {
-		t.g.Engine.KeyPositions.Invalidate() // only a replica in a group records its changes
-	}
+	t.recordKeys(r)
 	t.g.Files.SetOnlyCopy(r.Fsync) // before OnDisk, and after the drain of a master that steps down
 	state := rules.ServerState{Position: t.commits.Position(), NextClientID: t.g.Engine.NextSessionID()}
 	if r.Mode == rules.Master {
@@ -100,6 +98,17 @@ func (t *sharedTracker) apply(r rules.Rule) {
 	t.inGroup.Store(r.Mode != rules.Plain) // not before the frontend holds replies
 	t.carryOut(effects)
 	t.commits.Want()
+}
+
+// recordKeys has the keys of changes recorded as a rule needs it. A replica begins with the next piece of its stream. The mutex is held.
+func (t *sharedTracker) recordKeys(r rules.Rule) {
+	keys, wasMaster, isMaster := &t.g.Engine.KeyPositions, t.tracker.Tally() != nil, r.Mode == rules.Master
+	if t.tracker.Mode() == rules.Plain || r.Mode == rules.Plain || wasMaster != isMaster {
+		keys.Stop()
+	}
+	if isMaster {
+		keys.Start() // in a new term, all keys wait until its start is committed (Q4)
+	}
 }
 
 // carryOut does all that the tracker has decided. The mutex is held.
@@ -208,13 +217,16 @@ func (t *sharedTracker) Synced() {
 func (t *sharedTracker) Applying() {
 	t.applying.Lock()
 	gated := t.inGroup.Load() // first, so that the position includes the change that apply has counted
+	if gated {
+		t.g.Engine.KeyPositions.Start()
+	}
 	t.appliedFrom = t.commits.Position()
 	t.commits.Advance()
 	if !gated {
 		return
 	}
 	position := t.commits.Position()
-	t.g.Engine.KeyPositions.BeginPiece(t.appliedFrom, position)
+	t.g.Engine.KeyPositions.BeginPiece(position)
 	t.piece.Store(position)
 	select {
 	case t.pieceBegun <- struct{}{}:
@@ -240,7 +252,7 @@ func (t *sharedTracker) Replacing() {
 	t.lock()
 	defer t.trackerMu.Unlock()
 	t.commits.Advance()
-	t.g.Engine.KeyPositions.Invalidate()
+	t.g.Engine.KeyPositions.Stop()
 	t.tracker.Replaced()
 	t.publish()
 }

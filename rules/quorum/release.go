@@ -31,7 +31,7 @@ type CommitWait struct {
 	Position   uint64 // position that must be committed
 	Sequence   uint64 // sequence number of output that was made before its position was known; 0: none
 	Generation uint32 // generation in which the command began
-	Wrote      bool   // a command may have changed something
+	Wrote      bool   // a command has changed data, or published a message from a script or transaction
 	Former     bool   // the client takes this replica for the master
 }
 

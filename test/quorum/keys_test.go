@@ -82,6 +82,28 @@ func TestMigrateSendsOnlyWhatIsSafe(t *testing.T) {
 	other.want("GET x", "unsafe")
 }
 
+func TestReadWaitsForTheMigrationOfItsKey(t *testing.T) {
+	t.Parallel()
+	g, other := startGroup(t, 2), startMember(t, nil, "127.0.0.1", true)
+	m := g[0]
+	m.want("SET moves 1", "OK")
+	other.want("CLIENT PAUSE 600000 WRITE", "OK")
+	mover := m.send(migrateTo(other, "moves"))
+	other.awaitBlocked("1")
+	m.must(g[1].Pause())
+	other.want("CLIENT UNPAUSE", "OK")
+	m.awaitCalls("migrate", "1")
+	reader := m.send("EXISTS moves")
+	m.awaitCalls("exists", "1")
+	m.want("PING", "PONG")
+	if reader.Arrived() {
+		t.Fatal("a client knows that the key is gone, and the replica does not")
+	}
+	m.must(g[1].Resume())
+	mover.want("OK")
+	reader.want("0")
+}
+
 // No client is sent to the target before the source's replicas know that the slot moves, and that the key is gone.
 func TestAskWaitsUntilItIsSafe(t *testing.T) {
 	t.Parallel()
@@ -107,15 +129,17 @@ func TestAskWaitsUntilItIsSafe(t *testing.T) {
 	deleter := from.send("DEL {b}deleted")
 	from.awaitCalls("del", "1")
 	plain, queued := from.send("SET {b}deleted 2"), from.send("MULTI", "SET {b}deleted 2").want("OK", "QUEUED").send("EXEC")
-	from.await("INFO errorstats", "# Errorstats\r\nerrorstat_ASK:count=2")
+	reader := from.send("GET {b}deleted")
+	from.await("INFO errorstats", "# Errorstats\r\nerrorstat_ASK:count=3")
 	from.want("PING", "PONG")
-	if plain.Arrived() || queued.Arrived() {
+	if plain.Arrived() || queued.Arrived() || reader.Arrived() {
 		t.Fatal("a client is sent to the target, although the next master may have the key")
 	}
 	from.must(source[1].Resume())
 	deleter.want("1")
 	plain.want("-ASK ")
 	queued.want("-ASK ")
+	reader.want("-ASK ")
 	from.send("MULTI", "GET {b}deleted", "GET {b}stays", "EXEC").want("OK", "QUEUED", "QUEUED", "-TRYAGAIN ")
 
 	// The target takes a key, and the source does not hear of it in time.

@@ -128,6 +128,43 @@ func TestMasterWithoutReplicasRefusesInWords(t *testing.T) {
 	m.must(g[2].Resume())
 }
 
+// Only a request that has changed or published something is told that it was executed.
+func TestErrorSaysWhatTheRequestHasDone(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2)
+	m := g[0]
+	m.want("SET lock mine", "OK")
+	popper, waiter := m.send("BLPOP jobs 0"), m.send("BLMOVE jobs taken LEFT LEFT 0")
+	m.awaitBlocked("2")
+	m.must(g[1].Pause())
+	acted := []conn{m.send("RPUSH jobs a b"), popper, waiter, m.send("EVAL redis.call('publish','news','x') 0")}
+	m.awaitCalls("rpush", "1")
+	idle := []conn{m.send("SETNX lock yours"), m.send("EVALSHA 0 0"), m.send("EVAL redis.call('del','absent') 0"), m.queue("HDEL absent f").send("EXEC")}
+	for name, count := range map[string]string{"setnx": "1", "evalsha": "1", "eval": "2", "exec": "1"} {
+		m.awaitCalls(name, count)
+	}
+	m.want("CONFIG SET min-sync-timeout 100", "OK")
+	for _, c := range acted {
+		c.want("-UNCONFIRMED ")
+	}
+	for _, c := range idle {
+		c.want("-NOREPLICAS ")
+	}
+	m.must(g[1].Resume())
+}
+
+// After a planned failover, the former master has not executed a script that writes.
+func TestFormerMasterPermitsTheRetryOfAScript(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 2)
+	scripted, queued := g[0].send("SET lock mine").want("OK"), g[0].queue("EVAL redis.call('del','lock') 0")
+	g[0].want("FAILOVER", "OK")
+	wait.For(t, "the replica is the master", func() bool { return g.whole() == g[1] }, g.explain)
+	scripted.send("EVAL redis.call('del','lock') 0").want("-READONLY ", "EOF")
+	queued.send("EXEC").want("-READONLY ", "EOF")
+	g[1].want("GET lock", "mine")
+}
+
 // With a lease of 0 each read asks the replicas.
 func TestReadsWithoutLease(t *testing.T) {
 	t.Parallel()
