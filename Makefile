@@ -28,7 +28,7 @@ VERSION     ?= $(shell tools/version.sh $(RELEASE))
 VERSION     := $(VERSION)
 LDFLAGS     := -X kvorum/server.Version=$(VERSION)
 # The last release, from which tests upgrade.
-RELEASED    := 0be6aa73
+RELEASED    := 00a9dc12
 PROFILE     := tools/hot.pgo
 CPUS        := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
 # `GOMAXPROCS=16 make test` gives tests and servers the event loops of a machine with 16 CPUs. How many compilers and tests run at a

@@ -40,7 +40,8 @@ func settingsOfHosts(t *testing.T, dir string) (lines string) {
 
 // Besides a new deployment of each kind, the samples have cluster-sites, with --standby-hosts, and cluster-changed, after the
 // replacement of a host with --remove and a later --sync. From 0be6aa73 on they have sentinel-witness, with --sync, --data-dir, --backup
-// and --decline, and sentinel-witness-changed, which is the same directory after --maxmemory 200mb.
+// and --decline; 0be6aa73 also has it after --maxmemory 200mb. From 00a9dc12 on, --backup-host has moved the backup of cluster-sites to the
+// standby site.
 func TestInitKeepsTheSettingsOfEveryRelease(t *testing.T) {
 	samples, err := filepath.Glob("../../test/upgrade/testdata/*/init/*")
 	if len(samples) == 0 {

@@ -1,0 +1,13 @@
+# The proxy of shop on an application host, run by kvorum-proxy@shop-app.service. Your changes survive kvorum init.
+shop:
+  listen: "127.0.0.1:6630"
+  redis: true
+  cluster: true
+  servers: ["127.0.9.1:6379", "127.0.9.2:6379", "127.0.9.3:6379", "127.0.9.4:6379", "127.0.9.5:6379", "127.0.9.6:6379"]
+  # Requests wait for a failover.
+  timeout: 15000
+  lost_replies: close
+  # Clients authenticate here, so also during a failover. The servers' permissions for app apply as well.
+  aclfile: /etc/kvorum/shop-app.acl
+  redis_user: app
+  redis_auth: "CWKFBTETU6H5YBHV2OX3OACODF"
