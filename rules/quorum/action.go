@@ -94,7 +94,7 @@ type (
 		Planned bool
 	}
 	// Salvage wants this server to be the master of those members that answer, although they are too few. Without Accepted
-	// nothing happens, and Outcome says what may be lost.
+	// nothing happens, and Outcome says what may be lost. With it, the members that have answered then must answer again.
 	Salvage struct {
 		Call     Call
 		Accepted bool

@@ -248,6 +248,9 @@ func (c *campaign) noteAnswer(m *Machine, v *voter, a *Message) {
 		v.leaseEnd = m.now + a.LeaseLeftMs
 	}
 	v.answer = a
+	if c.accepted {
+		m.countOn(a)
+	}
 	if a.Group.compare(&c.group) > 0 {
 		c.group = a.Group
 	}
@@ -310,11 +313,12 @@ func (c *campaign) newestPromise(m *Machine, own *Message) uint64 {
 	return number
 }
 
-// newest returns the answer with the newest data. own is that of this server.
+// newest returns the answer with the newest data. own is that of this server. A server that a newer version of the group no longer lists does
+// not count: it is not asked for a promise, so its data are never copied.
 func (c *campaign) newest(m *Machine, own *Message) *Message {
 	newest := own
 	for i := range c.voters {
-		if a := c.voters[i].answer; a != nil && m.isNewer(a, newest) {
+		if a := c.voters[i].answer; a != nil && c.group.member(a.ID) != nil && m.isNewer(a, newest) {
 			newest = a
 		}
 	}

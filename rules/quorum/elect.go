@@ -78,7 +78,15 @@ func (c *campaign) voteResult(m *Machine, own *Message) voteResult {
 	}
 
 	result := c.quorumResult(m, own)
-	if result == tooFew && c.salvage && c.allTried() { // a salvage makes do with those that answer
+	if !c.salvage {
+		return result
+	}
+
+	// A salvage makes do with those that answer, but with no fewer than it has counted on.
+	if len(c.missingSurvivors(m)) > 0 {
+		return tooFew
+	}
+	if result == tooFew && c.allTried() {
 		return doubtful
 	}
 	return result
@@ -139,6 +147,7 @@ const (
 	giveWay                                 // another member stands for election, and has precedence for a while
 	refuseSalvage                           // a server outside of the group has newer data
 	reportSalvageRisk                       // the operator has yet to accept what a salvage may lose
+	survivorsSilent                         // a member that the salvage has counted on does not answer
 	awaitStandbys                           // the standby site may have writes that all members have lost
 	resign                                  // a restarted master leaves the election to the others
 	awaitAnswers                            // too few members answer so far
@@ -166,7 +175,9 @@ func (m *Machine) preVote(own *Message) {
 		m.endCampaign(fmt.Sprintf("%s is not a member, but has newer data than the members that answer, and would lose it. "+
 			"Run SYNCGROUP SALVAGE on that server", c.betterPlace(m, own).At))
 	case reportSalvageRisk:
-		m.endCampaign(c.salvageRisk(m, own))
+		m.reportSalvage(own)
+	case survivorsSilent:
+		m.endCampaign(c.lackingSurvivors(m))
 	case awaitRestartWait:
 		c.outlastWait(m)
 	case keepStanding:
@@ -183,8 +194,9 @@ func (m *Machine) preVote(own *Message) {
 	}
 }
 
-// preVoteOutcome decides the first round. Safety needs only its last step, the count of the answers, and the second round repeats that. The
-// steps before it avoid an election that is needless, or whose winner would be the wrong server. The first that applies decides.
+// preVoteOutcome decides the first round; the first step that applies decides. The second round repeats only the count of the answers. The
+// steps for a salvage and for standbys also prevent a loss. The others avoid an election that is needless, or whose winner would be the wrong
+// server.
 func (c *campaign) preVoteOutcome(m *Machine, own *Message) preVoteOutcome {
 	result := c.voteResult(m, own)
 
@@ -202,13 +214,13 @@ func (c *campaign) preVoteOutcome(m *Machine, own *Message) preVoteOutcome {
 	}
 
 	// A salvage may lose writes, so it must lose no more than it has to, and the operator must have seen what.
+	if c.salvage && !c.allTried() {
+		return awaitAnswers
+	}
 	if c.salvage && result == doubtful && c.betterPlace(m, own) != nil {
 		return refuseSalvage
 	}
 	if c.salvage && !c.accepted {
-		if !c.allTried() {
-			return awaitAnswers
-		}
 		return reportSalvageRisk
 	}
 
@@ -252,8 +264,13 @@ func (c *campaign) deference(m *Machine, result voteResult, own *Message) (outco
 
 // outcomeWithoutQuorum decides for how long a candidate goes on while too few members answer.
 func (c *campaign) outcomeWithoutQuorum(m *Machine) preVoteOutcome {
-	// A salvage goes on when each member has been tried. A master has nothing better to do than to ask.
-	if m.now-c.beganAt < orderMs || c.salvage || m.leading != nil {
+	if m.now-c.beganAt < orderMs {
+		return awaitAnswers
+	}
+	if c.salvage {
+		return survivorsSilent
+	}
+	if m.leading != nil { // a master has nothing better to do than to ask
 		return awaitAnswers
 	}
 	if m.waitSuffices() && !m.inTransit() {
@@ -317,7 +334,7 @@ func (m *Machine) beginPrepare(epoch Epoch) {
 	c.stage, c.epoch = preparing, epoch
 	for i := range c.voters {
 		c.voters[i] = voter{id: c.voters[i].id}
-		if c.voters[i].id == m.stalled.source {
+		if c.voters[i].id == m.stalled.source && !c.salvage { // a salvage cannot do without it
 			c.voters[i].askAt = m.now + silenceMs
 		}
 	}
@@ -426,11 +443,12 @@ func (m *Machine) yieldTo(candidate *Message) {
 type prepareOutcome uint8
 
 const (
-	quorumPromised  prepareOutcome = iota // no older master can commit a write or answer a read
-	awaitPromises                         // too few members have promised so far
-	awaitLeaseEnd                         // an older master may still answer reads (Q7)
-	awaitOldMaster                        // a planned election gives the master time to promise
-	promisesMissing                       // too few members have promised in time
+	quorumPromised   prepareOutcome = iota // no older master can commit a write or answer a read
+	awaitPromises                          // too few members have promised so far
+	awaitLeaseEnd                          // an older master may still answer reads (Q7)
+	awaitOldMaster                         // a planned election gives the master time to promise
+	promisesMissing                        // too few members have promised in time
+	survivorsMissing                       // a member that a salvage has counted on has not promised in time
 )
 
 // prepare acts on the promises.
@@ -441,6 +459,8 @@ func (m *Machine) prepare(own *Message) {
 		m.chooseSource(c.voteResult(m, own), own)
 	case promisesMissing:
 		m.lose(c.lacking(m))
+	case survivorsMissing:
+		m.lose(c.lackingSurvivors(m))
 	case awaitPromises, awaitLeaseEnd, awaitOldMaster:
 		// The next answer or tick decides anew.
 	default:
@@ -451,10 +471,13 @@ func (m *Machine) prepare(own *Message) {
 // prepareOutcome decides the second round.
 func (c *campaign) prepareOutcome(m *Machine, own *Message) prepareOutcome {
 	if c.voteResult(m, own) == tooFew {
-		if m.now-c.beganAt > prepareMs {
-			return promisesMissing
+		if m.now-c.beganAt <= prepareMs {
+			return awaitPromises
 		}
-		return awaitPromises
+		if len(c.missingSurvivors(m)) > 0 {
+			return survivorsMissing
+		}
+		return promisesMissing
 	}
 	if m.now < c.leasesEnd(m, own) {
 		return awaitLeaseEnd
@@ -639,6 +662,7 @@ func (m *Machine) win() {
 
 	began := func() {
 		m.leading.marking.absentees, m.leading.marking.absentAt = c.absentees(), c.beganAt+lateMs
+		m.survivors = nil
 		m.endCampaign("")
 	}
 	m.beginTerm(c.epoch, g, false, began, func() { m.lose("it cannot save its term") })

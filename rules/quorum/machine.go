@@ -62,6 +62,7 @@ type Machine struct {
 	stopping Stopping // the last such order; Call is 0 after its Outcome
 
 	stalled   stalledFetch
+	survivors []survivor // members that a salvage on this server needs
 	following following
 	campaign  *campaign // nil: the server holds no election
 	leading   *leading  // nil: the server is not the master

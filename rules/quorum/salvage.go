@@ -8,6 +8,66 @@ import (
 
 // A salvage is an election that an operator forces when the quorum is lost for good. The members that answer suffice, however few they
 // are, and become the whole group. It first only reports what it may lose, and goes on when the operator has accepted that.
+//
+// The operator accepts the loss of the members that do not answer, and of no others. So a salvage needs the promise of each survivor: each
+// member that has answered for the last report of this server, or for an accepted salvage since. Only a new report gives a survivor up, since
+// a repeated command, as from a script, is no new consent.
+
+// survivor is a member that a salvage has counted on. After a restart it may have less data than it had then.
+type survivor struct{ id, run string }
+
+// countOn makes the sender of an answer a survivor, unless it is one.
+func (m *Machine) countOn(a *Message) {
+	if !slices.ContainsFunc(m.survivors, func(s survivor) bool { return s.id == a.ID }) {
+		m.survivors = append(m.survivors, survivor{a.ID, a.Run})
+	}
+}
+
+// reportSalvage tells the operator what a salvage may lose, and counts on the members on which that depends.
+func (m *Machine) reportSalvage(own *Message) {
+	c := m.campaign
+	m.survivors = nil
+	for i := range c.voters {
+		if a := c.voters[i].answer; a != nil {
+			m.countOn(a)
+		}
+	}
+	m.endCampaign(c.salvageRisk(m, own))
+}
+
+// missingSurvivors returns the survivors without whose answer an accepted salvage cannot end its present round.
+func (c *campaign) missingSurvivors(m *Machine) (missing []*voter) {
+	if !c.accepted {
+		return nil
+	}
+	for _, s := range m.survivors {
+		v := c.voter(s.id)
+		if v == nil || c.group.member(s.id) == nil { // the group has removed it since
+			continue
+		}
+		if v.answer == nil || v.answer.Run != s.run {
+			missing = append(missing, v)
+		}
+	}
+	return missing
+}
+
+// lackingSurvivors says in words why an accepted salvage fails.
+func (c *campaign) lackingSurvivors(m *Machine) string {
+	var faults []string
+	for _, v := range c.missingSurvivors(m) {
+		switch {
+		case v.answer != nil:
+			faults = append(faults, fmt.Sprintf("%s has restarted", v.at))
+		case v.reason != "":
+			faults = append(faults, fmt.Sprintf("%s does not answer (%s)", v.at, v.reason))
+		default:
+			faults = append(faults, fmt.Sprintf("%s does not answer", v.at))
+		}
+	}
+	return fmt.Sprintf("the salvage needs each member that has answered it before, and %s. SYNCGROUP SALVAGE reports what may be lost now, and "+
+		"counts only on the members that answer then", strings.Join(faults, ", "))
+}
 
 // orderSalvage handles Salvage.
 func (m *Machine) orderSalvage(e Salvage) {

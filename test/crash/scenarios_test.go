@@ -187,10 +187,6 @@ func (g *group) salvage(master, replica *machine) {
 		return strings.Contains(risk, "ACCEPT-LOSS") && !strings.Contains(risk, ":"+replica.port) &&
 			!isError(g.ask(master, "SYNCGROUP", "SALVAGE", "ACCEPT-LOSS"))
 	})
-	if g.info(master, "replication")["sync_members"] != "2" {
-		g.logf("%s has answered too late for the salvage", replica.name)
-		g.allowLoss()
-	}
 }
 
 // tryPromote asks a machine once to become the master, and reports whether it is.

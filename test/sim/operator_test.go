@@ -127,6 +127,7 @@ func (g *group) advises(step string) bool {
 
 func (g *group) take(step string) {
 	_, rest, _ := strings.Cut(g.advice(), step)
+	refusal := g.refusal
 	g.refusal = ""
 	g.n.w.note("operator %d: follows the advice %q", g.n.id, step)
 	switch mb := g.host.member; {
@@ -134,7 +135,14 @@ func (g *group) take(step string) {
 		g.order(func(call quorum.Call) quorum.Event { return quorum.Forget{Call: call, Name: strings.Fields(rest)[0]} }, nil)
 	case step == stepSalvage:
 		g.shard().mayLose = true
-		g.order(func(call quorum.Call) quorum.Event { return quorum.Salvage{Call: call, Accepted: true} }, nil)
+		accept := func() {
+			g.order(func(call quorum.Call) quorum.Event { return quorum.Salvage{Call: call, Accepted: true} }, nil)
+		}
+		if strings.Contains(refusal, "has answered it before") { // only a new report gives up a member that has failed meanwhile
+			g.order(func(call quorum.Call) quorum.Event { return quorum.Salvage{Call: call} }, accept)
+			return
+		}
+		accept()
 	case mb == nil:
 		g.changeMaster(quorum.Address{}, groupnode.FromOperator, false, nil)
 	default:
