@@ -2,7 +2,6 @@ package persist
 
 import (
 	"errors"
-	"math"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -12,7 +11,6 @@ import (
 	"kvorum/base/logx"
 	"kvorum/config"
 	"kvorum/data/rdb"
-	"kvorum/netloop/region"
 	"kvorum/persist/datadir"
 	"kvorum/persist/rdbfile"
 )
@@ -69,7 +67,6 @@ func (s *Saves) applySaveSettings() error {
 		Compress: s.cfg.Bool("rdbcompression"), Checksum: s.cfg.Bool("rdbchecksum"), SkipUnreadable: s.cfg.Bool("rdb-skip-unreadable-keys"),
 		DropSearchIndexes: s.cfg.Bool("rdb-drop-search-indexes"),
 		SyncOften:         s.cfg.Bool("rdb-save-incremental-fsync"), SaveDelay: s.cfg.Int("rdb-key-save-delay"), LoadDelay: s.cfg.Int("key-load-delay"),
-		Frugal: region.FreeAddressSpace() != math.MaxInt64,
 	})
 	s.settings.Store(&saveSettings{stopWrites: s.cfg.Bool("stop-writes-on-bgsave-error"), points: s.cfg.SavePoints()})
 	s.updateSaveDenial()

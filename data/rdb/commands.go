@@ -23,13 +23,15 @@ type Commander struct {
 	how       *rewriter // that of valueType
 	module    uint64    // id of the type, if it is that of a module
 	expiry    int64     // Unix milliseconds at which the key expires, -1: never
-	left      int       // how many bytes of a long string, elements, nodes or groups are still to come
+	left      int       // how many elements, nodes or groups are still to come
+	textLeft  int       // how many bytes of a long string are still to come
+	trailer   int       // how many at its end are no part of the argument, but of a listpack
 	base      int64     // expiry times of fields are relative to it (timed.go)
 	empty     bool      // the stream has had no entries so far
 	group     stagedGroup
 
-	partial []byte // frames of an element that has come only in part
-	missing int    // bytes of this element still to come
+	partial []byte // frames of a node that has come only in part
+	missing int    // bytes of this node still to come
 
 	items  []byte      // arguments of the next command that adds elements
 	words  int         // number of words in items
@@ -54,6 +56,7 @@ const (
 	atKey stage = iota
 	atText
 	atElement
+	atLongElement
 	atCounters
 	atGroup
 	atPending
@@ -80,8 +83,8 @@ func (c *Commander) Append(dst, staged []byte) []byte {
 		switch c.at {
 		case atKey:
 			c.begin()
-		case atText:
-			c.text(c.in.upTo(c.left))
+		case atText, atLongElement:
+			c.text(c.in.upTo(c.textLeft))
 		case atElement:
 			c.element()
 		case atCounters:
@@ -156,30 +159,39 @@ func (c *Commander) beginText() { c.beginLastArgument("SET") }
 // beginLastArgument begins a command whose arguments are the key, args, and the string in the next frame.
 func (c *Commander) beginLastArgument(name string, args ...string) {
 	b, _, left := c.in.next()
+	c.beginCommand(name, len(b)+left, args...)
+	c.at, c.textLeft = atText, len(b)+left
+	c.text(b)
+}
+
+// beginCommand appends a command up to the bytes of its last argument, of which there are size. Before it stand the key and args.
+func (c *Commander) beginCommand(name string, size int, args ...string) {
 	c.out = resp.AppendArrayHead(c.out, 3+len(args))
 	c.out = resp.AppendBulk(resp.AppendBulk(c.out, []byte(name)), c.key)
 	for _, arg := range args {
 		c.out = resp.AppendBulk(c.out, []byte(arg))
 	}
-	c.left = len(b) + left
-	c.out = append(append(append(c.out, '$'), c.int(int64(c.left))...), '\r', '\n')
-	c.at = atText
-	c.text(b)
+	c.out = append(append(append(c.out, '$'), c.int(int64(size))...), '\r', '\n')
 }
 
 // text adds the next bytes of a string.
 func (c *Commander) text(b []byte) {
-	c.out = append(c.out, b...)
-	c.left -= len(b)
-	if c.left > 0 {
+	c.out = append(c.out, b[:min(len(b), max(c.textLeft-c.trailer, 0))]...)
+	c.textLeft -= len(b)
+	if c.textLeft > 0 {
 		return
 	}
 	c.out = append(c.out, '\r', '\n')
-	if c.valueType == typeModule {
+	switch {
+	case c.at == atLongElement:
+		c.out, c.after = append(c.out, c.after...), c.after[:0]
+		c.at, c.trailer = atElement, 0
+		c.endElement()
+	case c.valueType == typeModule:
 		c.at = atJSONEnd
-		return
+	default:
+		c.end()
 	}
-	c.end()
 }
 
 // end ends the open key.
@@ -217,7 +229,7 @@ func (c *Commander) flush() {
 	c.words, c.count = 0, 0
 }
 
-// resume continues an element that had come only in part.
+// resume continues a node that had come only in part.
 func (c *Commander) resume() {
 	b := c.in.upTo(c.missing)
 	c.partial = append(c.partial, b...)
@@ -234,13 +246,62 @@ func (c *Commander) resume() {
 
 // element reads an element or a node of the open key.
 func (c *Commander) element() {
-	c.missing = c.in.missing(c.how.frames)
-	if c.missing > 0 {
-		c.partial = append(make([]byte, 0, len(c.in.b)+c.missing), c.in.b...)
+	missing := c.in.missing(c.how.frames)
+	switch {
+	case missing == 0:
+		c.how.element(c)
+		c.endElement()
+	case c.valueType == typeHash || c.valueType == typeHashExpiry:
+		c.beginLongField()
+	case c.valueType == typeQuicklist2 && c.beginLongItem():
+		// The node has only this item.
+	default: // a node with several entries can be read only as a whole
+		c.missing = missing
+		c.partial = append(make([]byte, 0, len(c.in.b)+missing), c.in.b...)
 		c.in.b = nil
-		return
 	}
-	c.how.element(c)
+}
+
+// beginLongField begins a command of its own for a field whose value comes in parts, so that these are passed on as they come.
+func (c *Commander) beginLongField() {
+	c.flush()
+	expiry := int64(0)
+	if c.valueType == typeHashExpiry {
+		expiry = c.fieldExpiry()
+	}
+	name := c.in.bytes()
+	c.expireField(name, expiry)
+	b, _, left := c.in.next()
+	c.beginCommand(c.how.add, len(b)+left, string(name))
+	c.at, c.textLeft = atLongElement, len(b)+left
+	c.text(b)
+}
+
+// beginLongItem is beginLongField for the node of a list. It reports false, and reads nothing, unless the node is one string.
+func (c *Commander) beginLongItem() bool {
+	in := c.in
+	container := in.bytes()
+	b, _, left := in.next()
+	at, size := 0, len(b)+left
+	if container[0] != nodePlain {
+		var ok bool
+		at, size, ok = listpack.SoleLongString(b)
+		if !ok {
+			return false
+		}
+	}
+
+	c.in = in
+	c.flush()
+	c.beginCommand(c.how.add, size)
+	c.at, c.textLeft = atLongElement, len(b)+left-at
+	c.trailer = c.textLeft - size
+	c.text(b[at:])
+	return true
+}
+
+// endElement goes on after an element or a node.
+func (c *Commander) endElement() {
 	c.left--
 	switch {
 	case c.left > 0:
@@ -255,10 +316,15 @@ func (c *Commander) element() {
 func (c *Commander) field(name, value []byte, expiry int64) {
 	c.word(name)
 	c.word(value)
+	c.expireField(name, expiry)
+	c.item()
+}
+
+// expireField has the TTL of a field set after the command that adds it. expiry is 0 if it has none.
+func (c *Commander) expireField(name []byte, expiry int64) {
 	if expiry != 0 {
 		c.after = resp.AppendCommand(c.after, []byte("HPEXPIREAT"), c.key, c.int(expiry), []byte("FIELDS"), []byte("1"), name)
 	}
-	c.item()
 }
 
 // packed adds the elements in a listpack.

@@ -16,7 +16,6 @@ import (
 type Options struct {
 	Compress bool // rdbcompression: compress long strings if they become shorter
 	Sampled  bool // compress only while it pays (compressyield.go); not for DUMP, whose payload depends only on its value
-	Frugal   bool // the Go heap may have no room for a copy of a long string: see collectedMax
 
 	atOnceMax int // length of the longest string that is compressed; 0: there is no limit
 }
@@ -29,20 +28,20 @@ func (o Options) mayCompress(n int) bool {
 // Finisher turns frames into bytes of an RDB file. The zero value is ready to use. It belongs to
 // one goroutine.
 type Finisher struct {
+	// Part is called after each block of a long string, if it is not nil. It takes the bytes that are finished so far, and returns those
+	// that are left, to continue behind them. Without it, one call of Finish may append the whole string.
+	Part func(finished []byte) (left []byte)
+
 	packer lzf.Packer
 	yields yields
 	group  stagedGroup // group of a stream whose pending entries are still coming
-	left   int         // bytes still to come of a long string
-	text   []byte      // bytes of the long string so far, if it may be compressed
+	long   longString
 }
 
 const (
 	digitsMax    = 11 // digits and sign of a 32-bit integer
 	compressMin  = 20 // only longer strings are compressed
 	compressGain = 4  // least number of bytes that compression has to save
-	// collectedMax is the length of the longest string that is collected from its parts to be compressed, with Options.Frugal. A longer
-	// one is written as it comes, because a save must not end the process.
-	collectedMax = 8 << 20
 )
 
 // Finish appends to dst the bytes that the staged frames become in an RDB file. The rest of a long
@@ -50,8 +49,8 @@ const (
 // the caller owns staged.
 func (fin *Finisher) Finish(dst, staged []byte, o Options) []byte {
 	in := frames{staged}
-	if fin.left > 0 {
-		dst = fin.addText(dst, in.upTo(fin.left), o)
+	if fin.long.left > 0 {
+		dst = fin.addLong(dst, in.upTo(fin.long.left))
 	}
 	for len(in.b) > 0 {
 		if fin.group.left > 0 {
@@ -59,43 +58,15 @@ func (fin *Finisher) Finish(dst, staged []byte, o Options) []byte {
 			continue
 		}
 		switch b, kind, left := in.next(); {
-		case left > 0:
-			dst = fin.beginText(dst, b, left, o)
 		case kind == rawFrame:
 			dst = append(dst, b...)
+		case left > 0 || len(b) > blockBytes:
+			dst = fin.beginLong(dst, b, left, o)
 		case kind == stringFrame:
 			dst = fin.appendRDBString(dst, b, o)
 		default:
 			dst = fin.beginGroup(dst, &in, o)
 		}
-	}
-	return dst
-}
-
-// beginText begins a long string with its first bytes b; left is how many are still to come. If the
-// string may be compressed its bytes are collected first, because the compressed length comes
-// before them.
-func (fin *Finisher) beginText(dst, b []byte, left int, o Options) []byte {
-	size := len(b) + left
-	fin.left = size
-	if (size <= collectedMax || !o.Frugal) && o.mayCompress(size) {
-		fin.text = make([]byte, 0, size)
-	} else {
-		dst = appendLen(dst, uint64(size))
-	}
-	return fin.addText(dst, b, o)
-}
-
-// addText adds the next bytes of a long string.
-func (fin *Finisher) addText(dst, b []byte, o Options) []byte {
-	fin.left -= len(b)
-	if fin.text == nil {
-		return append(dst, b...)
-	}
-	fin.text = append(fin.text, b...)
-	if fin.left == 0 {
-		dst = fin.appendRDBString(dst, fin.text, o)
-		fin.text = nil
 	}
 	return dst
 }
@@ -149,12 +120,16 @@ func (fin *Finisher) appendCompressed(dst, s []byte) (out []byte, ok bool) {
 		return dst, false
 	}
 	var buf [1 + 2*9]byte
-	head := append(buf[:0], lenEnc|encLZF)
-	head = appendLen(appendLen(head, uint64(len(out)-start)), uint64(len(s)))
+	head := appendCompressedHead(buf[:0], len(out)-start, len(s))
 	out = append(out, head...)
 	copy(out[start+len(head):], out[start:])
 	copy(out[start:], head)
 	return out, true
+}
+
+// appendCompressedHead appends what stands before the bytes of a compressed string.
+func appendCompressedHead(dst []byte, compressed, size int) []byte {
+	return appendLen(appendLen(append(dst, lenEnc|encLZF), uint64(compressed)), uint64(size))
 }
 
 // footerSize is the size in bytes of the end of a DUMP payload: its version (2) and its checksum

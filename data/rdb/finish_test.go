@@ -3,33 +3,11 @@ package rdb
 import (
 	"bytes"
 	"io"
-	"slices"
 	"testing"
 
 	"kvorum/base/checksum"
 	"kvorum/data/object"
 )
-
-func TestLongStringIsWrittenAsItComes(t *testing.T) {
-	for _, c := range []struct {
-		size             int
-		frugal, streamed bool
-	}{{8 << 20, true, false}, {8<<20 + 1, true, true}, {8<<20 + 1, false, false}} {
-		var fin Finisher
-		size, streamed := c.size, c.streamed
-		text, o := make([]byte, size), Options{Compress: true, Frugal: c.frugal}
-		out := fin.Finish(nil, appendLongFrame(nil, size), o)
-		for part := range slices.Chunk(text, 1<<20) {
-			before := len(out)
-			if out = fin.Finish(out, part, o); streamed && len(out)-before != len(part) {
-				t.Fatalf("%d bytes: a part is held back", size)
-			}
-		}
-		if plain := append(appendLen(nil, uint64(size)), text...); bytes.Equal(out, plain) != streamed {
-			t.Errorf("%d bytes are written as %d", size, len(out))
-		}
-	}
-}
 
 func TestLongStringIsReadInParts(t *testing.T) {
 	w := newWorld(t)

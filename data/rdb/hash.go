@@ -120,11 +120,17 @@ func (c *Commander) beginTimed() {
 }
 
 func (c *Commander) timedField() {
+	expiry := c.fieldExpiry()
+	c.field(c.in.bytes(), c.in.bytes(), expiry)
+}
+
+// fieldExpiry reads when the next field expires, 0 if it has no TTL.
+func (c *Commander) fieldExpiry() int64 {
 	expiry := int64(c.length())
 	if expiry != 0 {
 		expiry += c.base - 1
 	}
-	c.field(c.in.bytes(), c.in.bytes(), expiry)
+	return expiry
 }
 
 func (c *Commander) wholePackedTimed() {

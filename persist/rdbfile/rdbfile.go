@@ -35,7 +35,6 @@ type Settings struct {
 	Dir, File string // directory of the server's files, and dbfilename, the file's name in it
 	Version   int    // rdb-version
 	Compress  bool   // rdbcompression
-	Frugal    bool   // the process has a limit on its address space: rdb.Options.Frugal
 	Checksum  bool   // rdbchecksum
 	// SkipUnreadable is rdb-skip-unreadable-keys: load the file without the parts that cannot be
 	// read.

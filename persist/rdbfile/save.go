@@ -113,19 +113,26 @@ type WriteOptions struct {
 
 // Write writes a whole file with the keys that all hands out, in the given form, and syncs it.
 func (d *Dumps) Write(to Target, form *rdb.Form, all Walk, o WriteOptions) error {
-	return (&writer{WriteOptions: o, d: d, f: to}).content(form, all)
+	return d.newWriter(to, o).content(form, all)
 }
 
 // writer writes one RDB file.
 type writer struct {
 	WriteOptions
-	d    *Dumps
-	f    Target
-	fin  rdb.Finisher
-	buf  []byte // not written yet
-	sum  uint64 // checksum of the bytes written so far
-	keys int64  // keys that begin in buf
-	back BackWriter
+	d       *Dumps
+	f       Target
+	fin     rdb.Finisher
+	buf     []byte // not written yet
+	sum     uint64 // checksum of the bytes written so far
+	keys    int64  // keys that begin in buf
+	back    BackWriter
+	partErr error // of a write in the middle of a long string
+}
+
+func (d *Dumps) newWriter(to Target, o WriteOptions) *writer {
+	w := &writer{WriteOptions: o, d: d, f: to}
+	w.fin.Part = w.writePart
+	return w
 }
 
 // Database implements Sink.
@@ -136,12 +143,27 @@ func (w *writer) Database(db int, keys, volatile int64) error {
 
 // Frames implements Sink.
 func (w *writer) Frames(staged []byte, keys int) error {
-	w.buf = w.fin.Finish(w.buf, staged, rdb.Options{Compress: w.Settings.Compress, Sampled: true, Frugal: w.Settings.Frugal})
+	w.buf = w.fin.Finish(w.buf, staged, rdb.Options{Compress: w.Settings.Compress, Sampled: true})
+	if w.partErr != nil {
+		return w.partErr
+	}
 	w.keys += int64(keys)
 	if w.Settings.SaveDelay > 0 {
 		w.delay(int64(keys))
 	}
 	return w.flush(fileBuffer)
+}
+
+// writePart is rdb.Finisher.Part: it keeps the buffer small during a long string.
+func (w *writer) writePart(finished []byte) (left []byte) {
+	w.buf = finished
+	if w.partErr == nil {
+		w.partErr = w.flush(fileBuffer)
+	}
+	if w.partErr != nil {
+		return finished[:0]
+	}
+	return w.buf
 }
 
 // flush writes the buffer to the file, unless it contains fewer than least bytes.

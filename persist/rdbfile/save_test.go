@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"testing"
 
 	"kvorum/data/keyspace"
@@ -79,6 +80,44 @@ func TestPlainWalkReportsEveryError(t *testing.T) {
 		}
 		if err == nil {
 			t.Errorf("the error of call %d is lost", at)
+		}
+	}
+}
+
+// unsteadyFile is a Target in which one write fails.
+type unsteadyFile struct {
+	Target
+	writes, failAt, longest int
+}
+
+func (f *unsteadyFile) Write(b []byte) (int, error) {
+	f.writes++
+	f.longest = max(f.longest, len(b))
+	if f.writes == f.failAt {
+		return 0, io.ErrShortWrite
+	}
+	return len(b), nil
+}
+
+func TestLongStringIsWrittenInPiecesAndReportsEveryError(t *testing.T) {
+	ks := keyspace.New(1)
+	defer ks.Close()
+	db, k := ks.DB(0), ks.Key([]byte("long"))
+	noise := make([]byte, 8*fileBuffer)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // it never fails
+	db.SetString(k, db.Find(k), noise, keyspace.NoTTL, 0)
+	d := &Dumps{ks: ks}
+	for at := 1; ; at++ {
+		f := &unsteadyFile{failAt: at}
+		err := d.walkPlain(&rdb.Form{Version: rdb.VersionMax}, d.newWriter(f, WriteOptions{Settings: &Settings{Compress: true}}))
+		if f.writes < at {
+			if err != nil || f.writes == 0 || f.longest > 2*fileBuffer {
+				t.Errorf("without a fault: %d writes of up to %d bytes, %v", f.writes, f.longest, err)
+			}
+			return
+		}
+		if err == nil {
+			t.Errorf("the error of write %d is lost", at)
 		}
 	}
 }

@@ -1,10 +1,13 @@
 package rdb
 
 import (
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
 
@@ -17,6 +20,45 @@ func TestFileToReal(t *testing.T) {
 		ours, theirs := peer.StartKvorum(t, flags...), peer.StartOracle(t, flags...)
 		moveFile(t, ours, theirs)
 		moveFile(t, theirs, ours)
+	}
+}
+
+// Long strings are compressed in blocks, or written as they come. Redis reads them as they were when the snapshot began.
+func TestLongStringsToReal(t *testing.T) {
+	noise := make([]byte, 9<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // it never fails
+	text := strings.Repeat("a compressible text ", 100_000)
+	for _, test := range []struct{ name, command, flags string }{
+		{"RDB", "BGSAVE", "--appendonly no"},
+		{"uncompressed RDB", "BGSAVE", "--appendonly no --rdbcompression no"},
+		{"commands", "BGREWRITEAOF", "--appendonly no --aof-use-rdb-preamble no"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			dir := t.TempDir()
+			c := dial(t, peer.StartKvorum(t, append(strings.Fields(test.flags), "--dir", dir, "--rdb-key-save-delay", "1000")...))
+			for name, long := range map[string]string{"text": text, "both": text + string(noise[:1<<20]), "noise": text + string(noise)} {
+				c.Must("SET", name, long)
+				c.Must("HSET", "hash", name, long, "short "+name, "1")
+				c.Must("RPUSH", "list", name, long)
+			}
+			want := c.text("DEBUG", "DIGEST")
+
+			c.Must(test.command)
+			c.Must("SETRANGE", "noise", "10000000", "changed")
+			c.Must("APPEND", "both", text)
+			c.Must("DEL", "text")
+			wait.For(t, "the end of the snapshot", func() bool {
+				info := c.text("INFO", "persistence")
+				return strings.Contains(info, "rdb_bgsave_in_progress:0") && strings.Contains(info, "aof_rewrite_in_progress:0")
+			})
+
+			appendOnly := map[string]string{"BGSAVE": "no", "BGREWRITEAOF": "yes"}[test.command]
+			theirs := dial(t, peer.StartOracle(t, "--dir", dir, "--appendonly", appendOnly))
+			wait.For(t, "the end of the load", func() bool { return string(theirs.Try("PING").Str) == "PONG" })
+			if have := theirs.text("DEBUG", "DIGEST"); have != want {
+				t.Errorf("the digest is %s, want %s", have, want)
+			}
+		})
 	}
 }
 

@@ -128,6 +128,16 @@ func Count(lp []byte) int {
 	return n
 }
 
+// SoleLongString returns where the bytes of the only entry of a listpack begin, and their number. ok is false if there are more entries, or if
+// the entry is no string of 4096 bytes or more. It needs only the beginning of the listpack.
+func SoleLongString(begin []byte) (at, size int, ok bool) {
+	at = HeaderSize + 5
+	if len(begin) < at || binary.LittleEndian.Uint16(begin[4:]) != 1 || begin[HeaderSize] != encStr32 {
+		return 0, 0, false
+	}
+	return at, int(binary.LittleEndian.Uint32(begin[HeaderSize+1:])), true
+}
+
 // End returns the position after the last entry.
 func End(lp []byte) int { return len(lp) - 1 }
 
