@@ -7,8 +7,11 @@ import (
 	"kvorum/rules/cluster"
 )
 
-// relayBytesMax bounds the messages that wait for replicas before other nodes get them. Further ones are lost, as on a full link.
-const relayBytesMax = 64 << 20
+// relayBytesMax bounds the messages that wait behind those whose commit is being awaited. Above it, publishers wait for that commit.
+const relayBytesMax = 16 << 20
+
+// relayedBytes is about what a waiting message takes besides its channel and its text.
+const relayedBytes = 96
 
 // commitRelay keeps the messages of a node with min-sync-replicas from the other nodes until the writes before them are committed: a
 // subscriber there must not hear of a transaction that may still vanish.
@@ -16,7 +19,8 @@ type commitRelay struct {
 	mu      sync.Mutex
 	waiting []relayed
 	bytes   int
-	running bool // a goroutine sends the messages
+	taken   chan struct{} // is closed when the waiting messages are taken; nil while no publisher waits
+	running bool          // a goroutine sends the messages
 }
 
 // relayed is a message with the generation of frontend.Commits in which it was published.
@@ -26,31 +30,37 @@ type relayed struct {
 }
 
 // Publish implements command.ClusterHost.
-func (c *clustering) Publish(m cluster.Message) {
+func (c *clustering) Publish(m cluster.Message) (backlog <-chan struct{}) {
 	if !c.s.group.On() {
 		c.Driver.Publish(m)
-		return
+		return nil
 	}
 	r := &c.relay
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.bytes += len(m.Channel) + len(m.Text)
-	if r.bytes <= relayBytesMax {
-		m.Channel, m.Text = bytes.Clone(m.Channel), bytes.Clone(m.Text)
-		r.waiting = append(r.waiting, relayed{m, c.s.front.Commits().Generation()})
+	m.Channel, m.Text = bytes.Clone(m.Channel), bytes.Clone(m.Text)
+	r.waiting = append(r.waiting, relayed{m, c.s.front.Commits().Generation()})
+	r.bytes += len(m.Channel) + len(m.Text) + relayedBytes
+	if r.bytes > relayBytesMax && r.taken == nil {
+		r.taken = make(chan struct{})
 	}
 	if !r.running {
 		r.running = true
 		go c.s.guard(nil, c.relayMessages)
 	}
+	return r.taken
 }
 
-// relayMessages sends the waiting messages when they are committed, and drops those that are not in time.
+// relayMessages sends the waiting messages when they are committed, and drops them if the group makes no progress.
 func (c *clustering) relayMessages() {
 	for r := &c.relay; ; {
 		r.mu.Lock()
 		messages := r.waiting
 		r.waiting, r.bytes, r.running = nil, 0, len(messages) > 0
+		if r.taken != nil {
+			close(r.taken)
+			r.taken = nil
+		}
 		r.mu.Unlock()
 		if len(messages) == 0 {
 			return

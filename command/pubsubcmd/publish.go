@@ -2,6 +2,7 @@ package pubsubcmd
 
 import (
 	"kvorum/command"
+	"kvorum/resp"
 	"kvorum/rules/cluster"
 )
 
@@ -35,24 +36,32 @@ var spublishSpec = &command.Spec{
 }
 
 // relay gives a message to the other servers that have subscribers of the channel: the other nodes of a
-// cluster, or replicas.
-func relay(c *command.Ctx, sharded bool) {
+// cluster, or replicas. It replies the number of receivers on this server.
+func relay(c *command.Ctx, sharded bool, receivers int) {
+	var backlog <-chan struct{}
 	if c.InCluster() {
-		c.Host.Cluster.Publish(cluster.Message{Sharded: sharded, Channel: c.Args[1], Text: c.Args[2]})
+		backlog = c.Host.Cluster.Publish(cluster.Message{Sharded: sharded, Channel: c.Args[1], Text: c.Args[2]})
+	} else {
+		c.Relay()
+	}
+	if backlog == nil || c.Sess.Flags&command.InScript != 0 { // a script cannot wait, but its reply waits for the same commit
+		c.W.Int(int64(receivers))
 		return
 	}
-	c.Relay()
+	c.Sess.Task = func(w *resp.Writer) {
+		<-backlog
+		w.Int(int64(receivers))
+	}
 }
 
 func publish(c *command.Ctx) {
-	c.W.Int(int64(c.Bus.Publish(c.Args[1], c.Args[2])))
+	receivers := c.Bus.Publish(c.Args[1], c.Args[2])
 	if len(c.Args[1]) == len(command.HelloChannel) && string(c.Args[1]) == command.HelloChannel && c.Host != nil && c.Host.Hellos != nil {
 		c.Host.Hellos.NoteHello(c.Args[2])
 	}
-	relay(c, false)
+	relay(c, false, receivers)
 }
 
 func spublish(c *command.Ctx) {
-	c.W.Int(int64(c.Bus.PublishShard(c.Args[1], c.Args[2])))
-	relay(c, true)
+	relay(c, true, c.Bus.PublishShard(c.Args[1], c.Args[2]))
 }
