@@ -53,6 +53,7 @@ var sections = []section{
 	{"proxy", 55, true, proxySpeed},
 	{"plain-port", 25, true, plainPort},
 	{"sync", 60, true, synchronous},
+	{"sync-distant", 20, true, distantReplicas},
 	{"witness", 30, true, witnessed},
 	{"etcd", 10, true, againstEtcd},
 	{"backup", 65, true, continuousBackup},

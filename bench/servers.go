@@ -76,7 +76,12 @@ func (r *run) prepare(sides []*side, work func(*side)) []*side {
 // startGroup starts a master, which comes first, and two replicas.
 func (r *run) startGroup(p launch.Program, flags ...string) []*launch.Server {
 	master := r.start(p, flags...)
-	flags = slices.Concat(flags, []string{"--replicaof", "127.0.0.1", master.Port})
+	return r.addReplicas(master, master.Port, p, flags...)
+}
+
+// addReplicas starts two replicas that reach a master at a port, and returns the group.
+func (r *run) addReplicas(master *launch.Server, port string, p launch.Program, flags ...string) []*launch.Server {
+	flags = slices.Concat(flags, []string{"--replicaof", "127.0.0.1", port})
 	group := []*launch.Server{master, r.start(p, flags...), r.start(p, flags...)}
 	r.awaitGroup(master, group[1], group[2])
 	return group

@@ -5,11 +5,13 @@ package main
 import (
 	"math/rand/v2"
 	"runtime"
+	"strconv"
 	"sync/atomic"
 	"time"
 
 	"kvorum/bench/launch"
 	"kvorum/bench/load"
+	"kvorum/internal/relay"
 )
 
 // Synchronous replication.
@@ -44,12 +46,40 @@ func synchronous(r *run) {
 		return r.rate(sets, gets)
 	})
 	r.compareRate("SET", sides, setRequest, 1, usualKeys)
-	r.compare("SET, one client", bursts, sides, func(s *side) metrics {
-		l := r.burst(s.srv, setRequest, 1, usualKeys)
-		l.Conns = 1
-		return metrics{cost("p50", load.Usec(&r.send(l).Hist, 50), "µs")}
-	})
+	r.compare("SET, one client", bursts, sides, func(s *side) metrics { return r.medianOfOneClient(s.srv, setRequest) })
 	r.compareWithWait(r.startGroups(r.withSyncReplicas(r.peer("Redis"), r.peer("Valkey"))), r.dial)
+}
+
+// medianOfOneClient returns the latency of a client that sends one request at a time.
+func (r *run) medianOfOneClient(srv *launch.Server, words []string) metrics {
+	l := r.burst(srv, words, 1, usualKeys)
+	l.Conns = 1
+	return metrics{cost("p50", load.Usec(&r.send(l).Hist, 50), "µs")}
+}
+
+// zoneRoundTrip is the distance between two availability zones.
+const zoneRoundTrip = 2 * time.Millisecond
+
+// distantReplicas has the clients next to the master, and the replicas behind a relay.
+func distantReplicas(r *run) {
+	sides := r.prepare(r.withSyncReplicas(r.kvorum("asynchronous")), func(s *side) {
+		s.srv = r.start(s.Program)
+		far, err := relay.Listen(s.srv.Addr, relay.Options{Delay: zoneRoundTrip / 2})
+		r.check(err)
+		r.cleanup(far.Close)
+		port := strconv.Itoa(far.Port())
+		r.do(s.srv, "CONFIG", "SET", "replica-announce-port", port) // the members of a group follow the address that it announces
+		r.addReplicas(s.srv, port, s.Program)
+		r.fill(s.srv, setRequest, usualKeys)
+	})
+	r.compare("SET, one client", bursts, sides, func(s *side) metrics { return r.medianOfOneClient(s.srv, setRequest) })
+	r.compareRate("SET", sides, setRequest, 16, usualKeys)
+	r.compare("GET, one client, while other keys are written", bursts, sides, func(s *side) (result metrics) {
+		// The rate is fixed, so that both sides have the same work. Some write is in flight at all times.
+		writes := &load.Load{Addr: s.srv.Addr, Conns: 8, Rate: 2000, Request: request("SET other:# DATA"), Keys: r.randomKeys(usualKeys)}
+		r.during(func() { result = r.medianOfOneClient(s.srv, getRequest) }, writes)
+		return result
+	})
 }
 
 // compareWithWait adds the row in which the peers' clients wait for a replica after each write.

@@ -6,7 +6,7 @@
 // When one side closes its connection, the other side gets all bytes that were sent before, and then the end of the stream. If the
 // target cannot be reached, the client's connection is accepted and closed.
 //
-// Only tests may import this package.
+// Only tests and benchmarks may import this package.
 package relay
 
 import (
@@ -49,22 +49,34 @@ type Relay struct {
 // and all connections.
 func Start(t testing.TB, target string, options Options) *Relay {
 	t.Helper()
+	r, err := Listen(target, options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(r.Close)
+	return r
+}
+
+// Listen is Start outside of a test. The caller has to close the relay.
+func Listen(target string, options Options) (*Relay, error) {
 	address := "127.0.0.1:0"
 	if options.Socket != "" {
 		address = options.Socket
 	}
 	listener, err := net.Listen(networkOf(address), address)
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
 	r := &Relay{listener: listener, options: options, target: target, conns: map[net.Conn]bool{}}
 	go r.serve()
-	t.Cleanup(func() {
-		listener.Close()
-		r.Refuse(true) // a connection may have been accepted just now
-		r.Cut()
-	})
-	return r
+	return r, nil
+}
+
+// Close closes the listener and all connections.
+func (r *Relay) Close() {
+	r.listener.Close()
+	r.Refuse(true) // a connection may have been accepted just now
+	r.Cut()
 }
 
 // Address returns where the relay listens, in the form of a target.
