@@ -17,5 +17,7 @@
 // I1: a test with changed histories shows that the checker finds errors. I2: a seed determines
 // the commands of each client, but not their order in time.
 //
+// test/lab uses the model for histories with late replicas and a failover.
+//
 // Tests only; no package of the program may import it.
 package linear

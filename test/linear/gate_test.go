@@ -132,7 +132,7 @@ func checkGroup(v resp.Value) error {
 	for i := range v.Elems {
 		a, b := v.Elems[0], v.Elems[i]
 		if a.Null != b.Null || string(a.Str) != string(b.Str) {
-			return fmt.Errorf("half of a command is seen: %s", text(v))
+			return fmt.Errorf("half of a command is seen: %s", Text(v))
 		}
 	}
 	return nil
@@ -221,7 +221,7 @@ func TestGateStopsEverybody(t *testing.T) {
 			return err
 		}
 		// FLUSHALL may come between two of the commands; then both keys are missing.
-		if got := text(vs[5]); got != `"4"` && got != nilText {
+		if got := Text(vs[5]); got != `"4"` && got != nilText {
 			return fmt.Errorf("after SWAPDB the mark is %s", got)
 		}
 		if vs[7].Int != 0 {
@@ -235,8 +235,8 @@ func TestGateStopsEverybody(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if text(vs[1]) != "+OK" {
-			return fmt.Errorf("a flush replies %s", text(vs[1]))
+		if Text(vs[1]) != "+OK" {
+			return fmt.Errorf("a flush replies %s", Text(vs[1]))
 		}
 		if n%64 == 0 {
 			_, err = c.DoChecked("DEBUG", "MEMCHECK")
