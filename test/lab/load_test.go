@@ -40,10 +40,17 @@ const (
 )
 
 func (t *trial) narrowLinks() {
-	for i, h := range t.Hosts {
+	t.linkHosts(hostLink)
+	for _, h := range t.Hosts {
 		h.SetLink(t.App.Machine, appLink)
-		for _, other := range t.Hosts[:i] {
-			h.SetLink(other.Machine, hostLink)
+	}
+}
+
+// linkHosts gives each pair of the deployment's hosts a link of its own.
+func (l *Lab) linkHosts(link network.Link) {
+	for i, h := range l.Hosts {
+		for _, other := range l.Hosts[:i] {
+			h.SetLink(other.Machine, link)
 		}
 	}
 }
