@@ -63,6 +63,7 @@ excuseDoubtful      three          2 1 1 0 0 noWriteLost
 
 commitAfterFailover three          3 2 0 0 0 reached
 commitAfterChange   replace        2 1 0 0 0 reached
+commitAfterLoss     three          3 2 1 0 0 reached
 commitAlone         witness        3 1 0 0 1 reached
 commitAfterRejoin   witness        2 2 0 0 1 reached
 '

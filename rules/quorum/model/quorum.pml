@@ -143,7 +143,7 @@ Group versions[VERSIONS];
 byte written, restarts, losses, marks; /* what is used of the bounds */
 byte lossyRestarts;                    /* restarts that have lost data */
 byte loneWrites;                       /* writes that a master has committed without any replica */
-bool lossAccepted;                     /* an election has been excused */
+byte excusedWrites;                    /* writes that the winner of an excused election has lacked */
 bool hasStood;                         /* for R6: B has stood for election */
 
 /* Scratch variables, which are no part of the state. */
@@ -291,9 +291,10 @@ inline voteResult(c) {
 
 /* ASSUMPTION. The design accepts that a doubtful election loses writes that crashes have taken from too many disks: from more than k, or
  * from any if the election does without a data member. No election is excused while no crash has lost data, so with appendfsync always
- * none is. After an excused one, noWriteLost still covers the writes that a lone master has fsynced. */
+ * none is. The excuse is only for the writes that the chosen data lack. noWriteLost still covers the others, all later ones, and those that
+ * a lone master has fsynced. */
 #define isExcused(c) (result == doubtful && lossyRestarts > (allAnswered(c) -> 1 : 0) && keeps(excuseDoubtful))
-#define hasAll(data, due, excused) contains(data, (lossAccepted || excused -> due & loneWrites : due))
+#define hasAll(data, due, excused) contains(data, due & (loneWrites | (excused -> 0 : ~excusedWrites)))
 
 #define checkWrites(holds) noWriteLost = holds || !(CHECKS & 1); assert(noWriteLost)
 
@@ -312,7 +313,7 @@ inline newestUsable(c) {
 inline chooseSource() {
 	voteResult(_pid);
 	newestUsable(_pid);
-	lossAccepted = lossAccepted || isExcused(_pid);
+	when(isExcused(_pid), excusedWrites = excusedWrites | without(bit(written) - 1, best));
 	if
 	:: best == me.data -> win()
 	:: else -> beginFetch()
@@ -473,6 +474,7 @@ inline waive() {
 #define commitsOwnWrite     without(committed, term[master.promised].start)
 #define commitAfterFailover (commitsOwnWrite && bit(m) != A && term[master.promised].start)
 #define commitAfterChange   (commitsOwnWrite && committed == prefix && !masterGroup.old && set == (bit(m) | without(NEW, OLD)))
+#define commitAfterLoss     (excusedWrites & term[EPOCHS].owed && without(commitsOwnWrite, excusedWrites) && bit(m) != A)
 #define commitAlone         (committed & loneWrites && bit(m) != A)
 #define commitAfterRejoin   (loneWrites && without(committed, loneWrites) && !marked(masterGroup))
 
