@@ -127,7 +127,7 @@ func (c *Conn) SendDeduplicated(b []byte) {
 	if len(b) == 0 || c.Closing() {
 		return
 	}
-	waited := c.out != nil && c.flags&flagDirty == 0
+	waited := c.waits()
 	c.queue().addReply(c.loop, b)
 	c.queued(waited)
 }
@@ -144,11 +144,14 @@ func (c *Conn) OutputBytes() (own, blocks int) {
 }
 
 // BlockShare returns the part of Loop.BlockBytes that falls to c if each block is divided among its holders. It visits all output of c.
-func (c *Conn) BlockShare() (share int) {
-	if c.out == nil {
+func (c *Conn) BlockShare() int { return c.out.blockShare() }
+
+// blockShare is Conn.BlockShare for a queue, which may be nil.
+func (q *outQueue) blockShare() (share int) {
+	if q == nil {
 		return 0
 	}
-	for _, chunk := range c.out.chunks[c.out.head:] {
+	for _, chunk := range q.chunks[q.head:] {
 		if chunk.block != nil {
 			share += blockSize / chunk.block.refs
 		}

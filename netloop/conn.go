@@ -62,7 +62,7 @@ func (c *Conn) Send(b []byte) {
 		l.Out = append(l.Out, b...)
 		return
 	}
-	waited := c.out != nil && c.flags&flagDirty == 0
+	waited := c.waits()
 	c.queue().add(l, b)
 	c.queued(waited)
 }
@@ -77,7 +77,7 @@ func (c *Conn) Give(b []byte) {
 	if c.flags&(flagClosing|flagCloseAfter) != 0 {
 		return
 	}
-	waited := c.out != nil && c.flags&flagDirty == 0
+	waited := c.waits()
 	c.queue().give(b)
 	c.queued(waited)
 }
@@ -102,21 +102,8 @@ func (c *Conn) SendNow(b []byte) {
 	}
 }
 
-// Share is Send for bytes that are sent to several connections, owners of them, and never change
-// any more. Unless b is short all connections queue the same memory. BufferBytes counts b divided
-// by owners for each connection; PendingOut counts all of b.
-func (c *Conn) Share(b []byte, owners int) {
-	if len(b) < shareMin || c.loop.serving == c {
-		c.Send(b)
-		return
-	}
-	if c.flags&(flagClosing|flagCloseAfter) != 0 {
-		return
-	}
-	waited := c.out != nil && c.flags&flagDirty == 0
-	c.queue().share(b, owners)
-	c.queued(waited)
-}
+// waits reports whether output waits for the socket of c, and not for the loop to write it.
+func (c *Conn) waits() bool { return c.out != nil && c.flags&flagDirty == 0 && !c.out.inPass }
 
 // queued is called after an addition to the queue; waited means that output was waiting before
 // the addition.

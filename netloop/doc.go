@@ -10,7 +10,8 @@
 //
 // When a round serves several connections, their short replies are written together at its end
 // (round.go). On Linux it then also reads from several connections at once (ring_linux.go).
-// Connections that wait for the same large reply share its memory (blocks.go).
+// Connections that wait for the same large reply share its memory (blocks.go), also while the handler holds it
+// back (held.go). Messages for many connections are written over several rounds (broadcast.go).
 //
 // There are two implementations, which share everything but the waiting and the system calls. On
 // Linux each loop is one goroutine with one epoll set, which is edge-triggered for connections
@@ -33,7 +34,7 @@
 //	N2  Closed runs exactly once for every connection whose Open returned true,
 //	    and no callback runs for this connection afterwards.
 //	N3  Replies reach the socket in the order in which they were appended to
-//	    Loop.Out or given to Send, whatever part of them had to be queued. WriteDirect
+//	    Loop.Out or given to Send, Share or Release, whatever part of them had to be queued. WriteDirect
 //	    is only possible while all of them are written or queued.
 //	N4  A connection without unconsumed input and without queued output holds no
 //	    buffer, with one exception: its loop may grant it an input buffer, up to
@@ -51,6 +52,7 @@
 //	N9  Linux: one round handles at most hangupsMax ended connections, acceptsMax new
 //	    ones per listener, arrivalsMax from other loops, and writes flushMax bytes to one
 //	    connection. The rest waits until all other connections had their turn.
+//	N10 One round writes the messages of at most passConnsMax connections.
 //
 // TLS. The connections of a listener with ListenOptions.TLS are encrypted by crypto/tls. Bytes pass
 // between a socket and its connection in few places: on Linux Conn.receive, sysWrite, sysFlush and

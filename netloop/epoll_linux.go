@@ -85,8 +85,6 @@ const (
 
 	idleNs = 5_000_000 // after a sleep of at least this length the loop counts as idle
 
-	flushMax = 1 << 20 // most bytes written to one connection before others have their turn; measured: 0.14 ms
-
 	// hangupsMax and acceptsMax are how many ended connections, and how many new ones of a
 	// listener, one round handles: when thousands end and begin at once, the other connections
 	// are still served. Measured, the system calls for the end of a connection cost 5 us, those
@@ -250,6 +248,9 @@ func (l *Loop) run() {
 			l.serveReady()
 		}
 		l.settle() // replies must not wait for the background work in Tick
+		if l.broadcast.busy() {
+			l.writeMessages()
+		}
 		if l.Blocking != nil {
 			if !l.block() {
 				return // another goroutine runs the loop
@@ -304,7 +305,7 @@ func (l *Loop) timeout(delay time.Duration, now int64) int {
 			delay = left
 		}
 	}
-	if delay == 0 || len(l.ready)+len(l.hungUp)+len(l.arrived) > 0 || l.Blocking != nil || l.stopping {
+	if delay == 0 || len(l.ready)+len(l.hungUp)+len(l.arrived) > 0 || l.broadcast.busy() || l.Blocking != nil || l.stopping {
 		return 0
 	}
 	if delay < 0 {

@@ -8,11 +8,12 @@ import (
 
 const (
 	chunkSize      = 16 << 10 // size of the chunks that collect small Sends
+	tightMin       = 128      // size of the smallest chunk of addTight
 	chunksKeep     = 64       // free chunks that a loop keeps
 	queuesKeep     = 64       // free queues that a loop keeps
 	sparesKeep     = 64       // large free buffers that a loop remembers
 	giveMin        = 64 << 10 // output of at least this size is queued without a copy, if the queue may keep it
-	batchMax       = 64       // most chunks in one system call
+	batchMax       = 256      // most chunks in one system call
 	shareMin       = 512      // shared output of at least this size is queued without a copy
 	chunkEntrySize = 40       // bytes of one entry in outQueue.chunks
 )
@@ -25,6 +26,8 @@ type outQueue struct {
 	size     int    // unwritten bytes
 	capacity int    // memory of the chunks in bytes; shared ones count in part (see share)
 	blocks   int    // chunks that are deduplicated blocks, which capacity leaves out
+	late     int    // most bytes that were held for the connection at a Release into this queue
+	inPass   bool   // the queue has only messages, which wait for their turn in a pass (broadcast.go)
 	drained  func() // called once when the queue is empty or its connection closed; may be nil
 }
 
@@ -54,12 +57,12 @@ func (l *Loop) putQueue(q *outQueue) {
 	}
 	clear(q.chunks)
 	q.chunks, q.head, q.offset, q.size, q.capacity = q.chunks[:0], 0, 0, 0, 0
-	q.blocks = 0
+	q.blocks, q.late, q.inPass = 0, 0, false
 	if q.drained != nil {
 		l.Post(q.drained)
 		q.drained = nil
 	}
-	if len(l.queues) < queuesKeep && cap(q.chunks) <= 4*batchMax {
+	if len(l.queues) < queuesKeep && cap(q.chunks) <= batchMax {
 		l.queues = append(l.queues, q)
 	}
 }
@@ -118,8 +121,8 @@ func (s *spares) find(sizeMin, sizeMax int) []byte {
 	return nil
 }
 
-// add appends a copy of b to the queue.
-func (q *outQueue) add(l *Loop, b []byte) {
+// fill copies to the last chunk as much of b as fits, and returns the rest. All of b is counted.
+func (q *outQueue) fill(b []byte) (rest []byte) {
 	q.size += len(b)
 	if n := len(q.chunks); n > q.head && !q.chunks[n-1].shared {
 		last := &q.chunks[n-1].b
@@ -127,7 +130,29 @@ func (q *outQueue) add(l *Loop, b []byte) {
 		*last = append(*last, b[:fits]...)
 		b = b[fits:]
 	}
-	if len(b) == 0 {
+	return b
+}
+
+// addTight is add for less than chunkSize bytes, where thousands of queues may get as little. Their chunks begin small, and double.
+func (q *outQueue) addTight(l *Loop, b []byte) {
+	if b = q.fill(b); len(b) == 0 {
+		return
+	}
+	size := max(len(b), tightMin)
+	n := len(q.chunks)
+	if n > q.head && !q.chunks[n-1].shared {
+		size = max(size, 2*cap(q.chunks[n-1].b))
+	}
+	if size >= chunkSize || n == 0 && len(l.chunks) > 0 {
+		q.put(append(l.takeChunk(), b...))
+	} else {
+		q.put(append(make([]byte, 0, size), b...))
+	}
+}
+
+// add appends a copy of b to the queue.
+func (q *outQueue) add(l *Loop, b []byte) {
+	if b = q.fill(b); len(b) == 0 {
 		return
 	}
 	switch {

@@ -96,7 +96,7 @@ func (l *Loop) run() {
 		}
 		delay := l.round()
 		l.box.waiting.Store(true)
-		again := delay == 0 || len(l.ready)+len(l.arrived) > 0 || l.stopping || l.box.nonEmpty.Load()
+		again := delay == 0 || len(l.ready)+len(l.arrived) > 0 || l.broadcast.busy() || l.stopping || l.box.nonEmpty.Load()
 		l.mu.Unlock()
 		if again {
 			runtime.Gosched()
@@ -133,6 +133,7 @@ func (l *Loop) round() time.Duration {
 		l.serveReady()
 	}
 	l.settle()
+	l.writeMessages()
 	delay := l.handler.Tick(l, l.server.Mono())
 	l.settle()
 	return delay
@@ -324,7 +325,7 @@ func (c *Conn) writeLoop() {
 	c.writing = false
 	c.maybeFinish()
 	l.settle()
-	if len(l.ready) > 0 {
+	if len(l.ready) > 0 || l.broadcast.busy() {
 		l.sysWake()
 	}
 }
