@@ -68,6 +68,9 @@ func (f *Frontend) Deliver(w *command.Waiter, reply []byte) {
 	cl := c.Data.(*Client)
 	c.Loop().Post(func() {
 		if !cl.closed && cl.Session.Wait == w {
+			if cl.Flags&command.Subscribed != 0 {
+				cl.state.inbox.Flush() // the event about a key comes before the reply that shows it
+			}
 			cl.showsMessages = true // the command that has served the client may still run
 			cl.finishWait(reply, true)
 		}
@@ -82,7 +85,7 @@ func (cl *Client) finishWait(reply []byte, served bool) {
 	pieces := [][]byte{reply}
 	cl.state.worker.Finish(cl.Session, 0, pieces)
 	if cl.Muted() {
-		cl.sendReply(nil, showsWrite, nil)
+		cl.omitReply(showsWrite)
 	} else {
 		cl.replyLate(pieces, showsWrite)
 	}

@@ -157,8 +157,12 @@ func (state *loopState) relieve(limit int64) {
 		var largest *Client
 		bytes := int64(urgentMin)
 		for _, cl := range state.roster.list {
-			if cl.counted.total() >= bytes && evictable(cl.Session) && !cl.Conn.Closing() {
-				largest, bytes = cl, cl.counted.total()
+			has := cl.counted.total()
+			if m.limit.Load() == 0 {
+				has += cl.counted.held.bytes()
+			}
+			if has >= bytes && evictable(cl.Session) && !cl.Conn.Closing() {
+				largest, bytes = cl, has
 			}
 		}
 		if largest == nil {

@@ -226,10 +226,10 @@ func (s *Commits) EndWaits(text string) {
 	}
 }
 
-// AwaitLoops returns when all loops have done what was posted to them before. Not to be called on a loop.
+// AwaitLoops returns when all loops have done what was posted to them before, and delivered their messages. Not to be called on a loop.
 func (f *Frontend) AwaitLoops() {
 	for _, state := range f.loops {
-		state.run(func() {})
+		state.run(state.inbox.Flush)
 	}
 }
 

@@ -155,7 +155,8 @@ type loopState struct {
 	direct     directReplies
 	counts     loopCounts
 	memory     footprints
-	holders    holders           // clients with held replies
+	holders    holders // clients with held replies
+	delivery   delivery
 	delivering bool              // true while deliverPushes runs
 	batchWait  quorum.CommitWait // condition that all messages of the running deliverPushes wait for
 }
@@ -189,6 +190,7 @@ type Client struct {
 	generation    uint32 // value of Commits.generation when the client's newest requests began, or its oldest muted write
 	mutedWrite    bool   // with min-sync-replicas: a write has had no reply, so the next reply acknowledges it
 	showsMessages bool   // the next replies come with a message, or end a wait for a key
+	midReply      bool   // a long command has sent or held a part of its reply
 	sliced        bool   // the rest of a pipeline waits for a later round
 	slicedUsec    uint32 // how long the pipeline had waited before this round; while sliced, minus the time of its last round
 	waitUsec      int32  // how long the running long command had waited to begin, in microseconds; -1 without one
@@ -308,6 +310,9 @@ func (f *Frontend) Start() { f.net.Start() }
 func (f *Frontend) Shutdown(ctx context.Context) error {
 	if f.proxy != nil {
 		f.proxy.Stop()
+	}
+	for _, state := range f.loops {
+		state.loop.Post(state.inbox.Flush)
 	}
 	return f.net.Shutdown(ctx)
 }

@@ -144,6 +144,12 @@ func (h handler) Tick(l *netloop.Loop, nowMono int64) time.Duration {
 	if state.worker.Broadcasts() {
 		state.worker.Broadcast()
 	}
+	if state.hasMessages() {
+		state.deliverSlice()
+	}
+	if state.delivery.putOff {
+		wait = 0
+	}
 	if nowMono >= state.roster.nextAt {
 		state.sweep(nowMono)
 	}

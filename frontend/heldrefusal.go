@@ -14,30 +14,38 @@ func (cl *Client) refuseHeld() {
 	var all [][]byte
 	for h := &cl.held; h != nil; h = h.more().next {
 		w.Join(&h.more().wait)
-		all = append(append(all, h.replies), h.more().long...)
+		all = h.pieces(all)
 	}
 	count := 1
 	if cl.Flags&(command.Subscribed|command.Monitor) == 0 {
-		count = countReplies(bytes.Join(all, nil))
+		count = countReplies(all)
 	}
-	if !cl.recovers() {
+	if !cl.recovers() && !cl.held.more().midReply { // an error would pass for a part of that reply
 		cl.Conn.Send(bytes.Repeat([]byte(w.Refusal()), count))
 	}
-	cl.held, cl.closedByServer = held{}, true
-	cl.Conn.CloseAfterWrite()
+	cl.endWithoutHeld()
 }
 
-// countReplies returns how many values are in some output, without messages of RESP3.
-func countReplies(out []byte) (count int) {
+// countReplies returns how many values are begun in some output, without messages of RESP3.
+func countReplies(pieces [][]byte) (count int) {
 	var cutter resp.ReplyCutter
-	for {
-		n, ended, err := cutter.Next(out)
-		if !ended || err != nil {
-			return count
+	var out []byte // what the cutter has left of the pieces so far
+	for _, piece := range pieces {
+		out = append(out, piece...)
+		for len(out) > 0 {
+			begins := !cutter.Within() && out[0] != '>'
+			n, _, err := cutter.Next(out)
+			if err != nil {
+				return count
+			}
+			if n == 0 {
+				break
+			}
+			if begins {
+				count++
+			}
+			out = out[n:]
 		}
-		if out[0] != '>' {
-			count++
-		}
-		out = out[n:]
 	}
+	return count
 }

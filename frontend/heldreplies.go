@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"sync/atomic"
@@ -23,6 +24,9 @@ import (
 //
 // COMPAT: aof-always: reads do not wait for the AOF, and a disk that fails does not end the
 // server.
+//
+// Held output has the form of unsent output (netloop.Held), so clients share large replies and messages. Being held counts towards no
+// limit of a single client, nor towards maxmemory: footprint.go.
 //
 // H1: what a connection gets stays in order: replies, messages and invalidations that follow a held reply are held too.
 // H2: after each write, every loop checks all its held replies again.
@@ -61,8 +65,8 @@ func (state *loopState) initHolders() {
 
 // held are the replies of one client that wait for the AOF, and messages behind them.
 type held struct {
-	replies []byte    // the oldest replies, copied to one buffer
-	size    int       // bytes of replies and of rare.long
+	replies []byte    // the oldest replies, up to heldShort bytes
+	size    int       // bytes of replies and of rare.rest
 	number  uint64    // effect that must be in the AOF before the replies are sent
 	listed  bool      // the client is in holders.list
 	answers bool      // the output includes the replies of a batch, so the client's next requests are not read yet
@@ -71,7 +75,7 @@ type held struct {
 
 // heldRare is the part of held that most clients never need.
 type heldRare struct {
-	long [][]byte          // the replies behind held.replies, from the first long piece on; long pieces are not copied
+	rest netloop.Held      // the output behind held.replies, from the first message or long reply on
 	wait quorum.CommitWait // what must be committed before the replies are sent
 	// next is output behind this one that has a later sequence number, or is of later batches; nil: none. If it were added to this
 	// one, a subscriber that gets messages all the time would wait for ever, and so would the first replies of a long pipeline.
@@ -79,6 +83,8 @@ type heldRare struct {
 
 	offset int64 // during a stall: end of the replication stream when the output was made (stall.go); 0: unknown
 	closes bool  // SettleStall closes the connection in any case
+
+	midReply bool // the output begins inside of a reply that is sent in parts
 }
 
 // nothingRare stands for the rare part of a held that has none. Nobody changes it.
@@ -108,6 +114,17 @@ func (h *held) bytes() int {
 	return h.size
 }
 
+// pieces appends the output up to heldRare.next to dst. The bytes are borrowed.
+func (h *held) pieces(dst [][]byte) [][]byte { return h.more().rest.Pieces(append(dst, h.replies)) }
+
+// discard drops all held output.
+func (h *held) discard(l *netloop.Loop) {
+	for part := h; part != nil && part.rare != nil; part = part.rare.next {
+		part.rare.rest.Drop(l)
+	}
+	*h = held{}
+}
+
 // tail returns where output is added that waits for w.
 func (h *held) tail(w *quorum.CommitWait) *held {
 	if more := h.more(); more.next == nil && h.size > 0 && w.Sequence > more.wait.Sequence {
@@ -131,22 +148,21 @@ func (f *Frontend) releasable(number uint64, w *quorum.CommitWait) (send, aborte
 	return send && (number <= f.durable.logged.Load() || !f.durable.on.Load()), aborted
 }
 
-// add adds a reply. A long reply that nobody else uses (owned) is kept without a copy.
-func (h *held) add(reply []byte, owned bool) {
-	h.size += len(reply)
-	owned = owned && len(reply) > heldLong
+// add adds replies. owned means that they are kept as they are, since nobody else uses their memory.
+func (h *held) add(l *netloop.Loop, replies []byte, owned bool) {
+	h.size += len(replies)
 	switch {
+	case h.size <= heldShort && h.more().rest.Empty():
+		h.replies = append(h.replies, replies...)
 	case owned:
-		h.makeMore().long = append(h.more().long, reply)
-	case len(h.more().long) > 0:
-		h.rare.long = append(h.rare.long, append([]byte(nil), reply...))
+		h.makeMore().rest.Give(l, replies)
 	default:
-		h.replies = append(h.replies, reply...)
+		h.makeMore().rest.Add(l, replies)
 	}
 }
 
-// heldLong is the size in bytes from which on a held reply is not copied.
-const heldLong = 16 << 10
+// heldShort is how many bytes of replies are held in a plain buffer, which costs less than a queue.
+const heldShort = 16 << 10
 
 // hold holds the replies that a batch of requests has appended to the loop's output, beginning at
 // byte from, if a write of the batch relies on something that is not in the AOF yet, or the batch shows something that is not committed yet.
@@ -173,10 +189,18 @@ func (cl *Client) hold(from int, executed bool, before engine.AOFMark) bool {
 	if cl.held.size > 0 && cl.held.more().next == nil {
 		cl.held.makeMore().next = new(held)
 	}
-	state.addHeld(cl, l.Out[from:], false, number, &w)
+	cl.holdOut(from, number, &w)
 	cl.held.last().answers = true
-	l.Out = l.Out[:from]
 	return true
+}
+
+// holdOut moves the loop's output, from a byte on, to the client's held output. number and w are those of noteHeld.
+func (cl *Client) holdOut(from int, number uint64, w *quorum.CommitWait) {
+	l, h := cl.state.loop, cl.held.tail(w)
+	replies := l.Out[from:]
+	l.Out = l.Out[:from]
+	h.add(l, replies, false)
+	cl.noteHeld(h, number, w)
 }
 
 // last returns the newest part of the held output.
@@ -216,11 +240,13 @@ func (cl *Client) unanswered() uint64 {
 	return cl.held.number
 }
 
-// addHeld holds replies of a client until the effect with the given number is in the AOF, and until w is releasable. owned
-// means that nobody else uses the memory of replies. On the loop.
-func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number uint64, w *quorum.CommitWait) {
-	f, h := state.f, cl.held.tail(w)
-	h.add(replies, owned)
+// noteHeld is called when h, a part of the client's held output, has grown. It is then held until the effect with the given number is
+// in the AOF, and until w is releasable. On the client's loop.
+func (cl *Client) noteHeld(h *held, number uint64, w *quorum.CommitWait) {
+	state, f := cl.state, cl.state.f
+	if h.size > heldShort {
+		cl.boundHeld()
+	}
 	h.number = max(h.number, number)
 	if w.Since != 0 {
 		h.makeMore().wait.Join(w)
@@ -256,39 +282,73 @@ func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number u
 	}
 }
 
-// sendReply sends a reply that was not made by Serve, or holds it; that of a muted client is empty. wrote means that its command
-// may have changed something; w is what it shows. On the client's loop.
-func (cl *Client) sendReply(reply []byte, wrote bool, w *quorum.CommitWait) {
-	f := cl.state.f
-	number := cl.unanswered()
-	if wrote && f.durable.on.Load() {
-		number = f.eng.Feed.Taken()
-	}
-	if len(reply) == 0 {
+// sendReply sends the pieces of a reply that was not made by Serve, or of a part of one, or holds them. They have size bytes, and belong
+// to the connection from now on. wrote means that the command may have changed something. On the client's loop.
+func (cl *Client) sendReply(pieces [][]byte, size int, wrote bool) {
+	f, number, w := cl.state.f, cl.lateNumber(wrote), cl.shows()
+	if size == 0 {
 		cl.noteUnanswered(number)
-		if cl.Muted() {
-			cl.noteMuted()
+		return
+	}
+	deduplicate := f.Memory.deduplicates(size)
+	if send, _ := f.releasable(number, &w); send && cl.held.size == 0 {
+		for _, piece := range pieces {
+			if deduplicate && !cl.recovers() {
+				cl.Conn.SendDeduplicated(piece)
+			} else {
+				cl.give(piece)
+			}
 		}
 		return
 	}
-	if send, _ := f.releasable(number, w); send && cl.held.size == 0 {
-		cl.give(reply)
-		return
+	h := cl.held.tail(&w)
+	if cl.midReply && h.size == 0 {
+		h.makeMore().midReply = true
 	}
-	cl.state.addHeld(cl, reply, true, number, w)
+	for _, piece := range pieces {
+		h.add(cl.state.loop, piece, !deduplicate)
+	}
+	cl.noteHeld(h, number, &w)
+}
+
+// omitReply is called in place of sendReply for a muted client.
+func (cl *Client) omitReply(wrote bool) {
+	cl.noteUnanswered(cl.lateNumber(wrote))
+	cl.noteMuted()
+}
+
+// lateNumber returns the effect that a reply waits for which was not made by Serve.
+func (cl *Client) lateNumber(wrote bool) uint64 {
+	if f := cl.state.f; wrote && f.durable.on.Load() {
+		return f.eng.Feed.Taken()
+	}
+	return cl.unanswered()
 }
 
 // holdMessage holds b, which is no reply, if the client has held replies: it may be the invalidation of a key whose old
-// value is in one of them. It also holds b until what it shows is committed. It reports whether b is held. On the client's loop.
-func (cl *Client) holdMessage(b []byte) bool {
+// value is in one of them. It also holds b until what it shows is committed. owners is that of netloop.Conn.Share, or
+// borrowed. It reports whether b is held. On the client's loop.
+func (cl *Client) holdMessage(b []byte, owners int) bool {
 	w := cl.state.showsMessage(b)
 	if cl.held.size == 0 && w.Since == 0 || len(b) == 0 {
 		return false
 	}
-	cl.state.addHeld(cl, b, false, 0, &w)
-	cl.checkOutput(cl.Conn.PendingOut() + cl.held.bytes())
+	if d := &cl.state.delivery; d.putOff && cl.state.delivering {
+		w.Generation = min(w.Generation, d.putOffIn) // what the message shows may have been lost while it was in the inbox
+	}
+	l, h := cl.state.loop, cl.held.tail(&w)
+	if owners == borrowed {
+		h.add(l, b, false)
+	} else {
+		h.size += len(b)
+		h.makeMore().rest.Share(l, b, owners)
+	}
+	cl.noteHeld(h, 0, &w)
 	return true
 }
+
+// borrowed stands for the number of owners of a message whose memory is used again.
+const borrowed = 0
 
 // continueReading serves the client's next requests, now or when its held replies have been sent.
 // On its loop.
@@ -346,7 +406,7 @@ func (cl *Client) release(before int64) bool {
 	}
 	cl.held.listed = false
 	if cl.closed {
-		cl.held = held{}
+		cl.held.discard(cl.state.loop)
 	}
 	return true
 }
@@ -370,14 +430,13 @@ func (cl *Client) sendOldestHeld() {
 
 // sendHeld sends the replies that a client has waited for. On its loop.
 func (cl *Client) sendHeld(waited *held) {
-	cl.checkOutput(cl.Conn.PendingOut() + waited.size)
-	if cap(waited.replies) <= heldKept && !cl.recovers() {
+	if cap(waited.replies) <= heldKept && waited.more().rest.Empty() && !cl.recovers() {
 		cl.Conn.Reply(waited.replies)
 	} else {
 		cl.give(waited.replies)
 	}
-	for _, piece := range waited.more().long {
-		cl.give(piece)
+	if !waited.more().rest.Empty() {
+		cl.sendRest(&waited.rare.rest, waited.size+cl.held.bytes())
 	}
 	switch {
 	case cl.held.size > 0 && cl.Flags&command.CloseAfterReply != 0, cl.Task != nil || cl.Flags&(command.Blocked|command.Postponed|command.Suspended) != 0:
@@ -391,10 +450,33 @@ func (cl *Client) sendHeld(waited *held) {
 	}
 }
 
+// sendRest sends the long replies and the messages that a client has waited for. heldBytes is that of netloop.Conn.Release.
+func (cl *Client) sendRest(rest *netloop.Held, heldBytes int) {
+	if cl.recovers() {
+		for _, piece := range rest.Pieces(nil) {
+			cl.give(bytes.Clone(piece))
+		}
+		rest.Drop(cl.state.loop)
+	} else {
+		cl.Conn.Release(rest, heldBytes)
+	}
+	if cl.counted.held > 0 {
+		cl.state.noteMemory(cl, cl.footprint())
+	}
+}
+
+// endWithoutHeld drops a client's held output, and ends its connection. On its loop.
+func (cl *Client) endWithoutHeld() {
+	cl.held.discard(cl.state.loop)
+	cl.closedByServer = true
+	cl.Conn.CloseAfterWrite()
+}
+
 // dropHeld drops the held replies of a client whose connection has ended. On its loop.
 func (cl *Client) dropHeld() {
 	if cl.held.listed {
-		cl.held = held{listed: true} // releaseHeld takes the client from the list
+		cl.held.discard(cl.state.loop)
+		cl.held.listed = true // releaseHeld takes the client from the list
 		cl.state.holders.ended++
 	}
 }
@@ -474,8 +556,7 @@ func (f *Frontend) DropReplies() {
 					cl.refuseHeld()
 					return true
 				}
-				cl.held, cl.closedByServer = held{}, true
-				cl.Conn.CloseAfterWrite()
+				cl.endWithoutHeld()
 				return true
 			})
 			h.waiting.Store(len(h.list) > 0)

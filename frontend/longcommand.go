@@ -114,10 +114,11 @@ func (h handler) finish(l *netloop.Loop, cl *Client, pieces [][]byte, tookNs int
 		return
 	}
 	if cl.Muted() {
-		cl.sendReply(nil, wrote, nil)
+		cl.omitReply(wrote)
 	} else {
 		cl.replyLate(pieces, wrote)
 	}
+	cl.midReply = false
 	if len(cl.Pushes) > 0 {
 		l.User.(*loopState).sendPushes(cl)
 	}

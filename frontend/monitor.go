@@ -134,7 +134,7 @@ func (m *monitors) deliver(mon *monitor) {
 		cl.noteReplies(len(lines))
 		cl.state.counts.add(0, 0, uint64(len(lines)))
 		cl.noteUnasked(len(lines))
-		if !cl.holdMessage(lines) {
+		if !cl.holdMessage(lines, borrowed) {
 			cl.Conn.Send(lines)
 		}
 	}

@@ -90,41 +90,40 @@ func (cl *Client) checkOutput(size int) {
 }
 
 // OverLimit reports whether a client has too much output waiting, or has had more than the soft
-// limit for too long. It notes since when the soft limit has been exceeded.
+// limit for too long. It notes since when the soft limit has been exceeded. Output that waits because it was
+// held does not count towards a hard limit: the client has had no time to read it. A soft limit gives it that time.
 //
 // COMPAT: unasked-output: lines of MONITOR and invalidations have the limits of class pubsub.
 func (cl *Client) OverLimit(bytes int) bool {
 	f := cl.state.f
 	limits, class, nowSec := f.outLimits.Load(), cl.class(), uint32(f.Clock.NowMs()/clock.MsPerSec)
+	late := cl.Conn.LateOut()
 	if class == config.ClassNormal && cl.unasked > 0 &&
-		exceeds(&limits[config.ClassPubSub], &cl.unaskedSince, min(cl.unasked, bytes), nowSec) {
+		exceeds(&limits[config.ClassPubSub], &cl.unaskedSince, min(cl.unasked, bytes), late, nowSec) {
 		return true
 	}
-	return exceeds(&limits[class], &cl.softSince, bytes, nowSec) ||
+	return exceeds(&limits[class], &cl.softSince, bytes, late, nowSec) ||
 		bytes > replyFree && cl.Flags&command.Authenticated == 0 && !f.eng.Users.Open()
 }
 
-// exceeds reports whether bytes of output exceed a limit at nowSec, in Unix seconds. *since is
+// exceeds reports whether bytes of output, late of which were held, exceed a limit at nowSec, in Unix seconds. *since is
 // the second from which on the soft limit has been exceeded, 0 if it is not; exceeds updates it.
-func exceeds(limit *config.OutputLimit, since *uint32, bytes int, nowSec uint32) bool {
-	size := uint64(bytes)
-	if bytes <= replyFree {
-		size = 0
-	}
-	if limit.SoftBytes == 0 || size < limit.SoftBytes {
+func exceeds(limit *config.OutputLimit, since *uint32, bytes, late int, nowSec uint32) bool {
+	reaches := func(bytes int, limit uint64) bool { return limit != 0 && bytes > replyFree && uint64(bytes) >= limit }
+	if !reaches(bytes, limit.SoftBytes) {
 		*since = 0
 	} else if *since == 0 {
 		*since = nowSec
 	} else if int64(int32(nowSec-*since)) > limit.SoftSeconds {
 		return true
 	}
-	return limit.HardBytes != 0 && size >= limit.HardBytes
+	return reaches(bytes-late, limit.HardBytes)
 }
 
 // noteUnasked notes that a client is about to get n bytes that are not replies: lines of MONITOR,
 // or invalidations. On its loop.
 func (cl *Client) noteUnasked(n int) {
-	cl.unasked = min(cl.unasked, cl.Conn.PendingOut()) + n // at most the pending output is still unsent
+	cl.unasked = min(cl.unasked, cl.Conn.PendingOut()+cl.held.bytes()) + n // at most the pending and held output is still unsent
 }
 
 // CloseOverLimit logs a client that lets too much output wait, and ends its connection. On its

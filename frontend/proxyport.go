@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/netip"
-	"slices"
 	"time"
 
 	"kvorum/acl"
@@ -258,8 +257,7 @@ func (cl *Client) ran(run directRun, count int, requests []byte, from int) (held
 		return false
 	}
 	w := cl.shows()
-	state.addHeld(cl, l.Out[from:], false, state.worker.AOFMark().Number, &w)
-	l.Out = l.Out[:from]
+	cl.holdOut(from, state.worker.AOFMark().Number, &w)
 	return true
 }
 
@@ -278,9 +276,9 @@ func (cl *Client) retryHeld() bool {
 	if cl.local == nil || h.wait.Wrote || h.next != nil || !cl.local.Retry() {
 		return false
 	}
-	count := countReplies(slices.Concat(cl.held.replies, slices.Concat(h.long...)))
+	count := countReplies(cl.held.pieces(nil))
 	refusals := bytes.Repeat([]byte(h.wait.Refusal()), count)
-	cl.held = held{}
+	cl.held.discard(cl.state.loop)
 	cl.sendHeld(&held{replies: refusals, size: len(refusals)})
 	return true
 }

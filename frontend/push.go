@@ -1,6 +1,8 @@
 package frontend
 
 import (
+	"bytes"
+	"math"
 	"time"
 
 	"kvorum/command"
@@ -13,10 +15,10 @@ import (
 // that they track.
 //
 //	any goroutine ─ Bus.Publish, push ─► inbox of the client's loop ─ Post ─►
-//	client's loop: deliverPushes ─► Conn.Share
+//	client's loop: deliverPushes ─► Conn.Share ─► netloop writes them in a pass
 //
 // Messages keep their order, and have their place among replies:
-//   - A loop delivers waiting messages before it serves a client's requests. If another client
+//   - A loop delivers waiting messages before it serves a client that may get some. If another client
 //     says that it has sent a message, and this client then sends a request, it gets the message
 //     before the reply.
 //   - Messages that arrive while a client's requests are executed, its own above all, are kept
@@ -26,11 +28,35 @@ import (
 //   - Messages wait behind replies that wait for the AOF (heldreplies.go), and until what they show is committed (commitwait.go).
 //
 // client-output-buffer-limit counts the bytes that wait for a socket.
+//
+// A broadcast yields to other clients. The loop delivers a slice of its inbox in each round, and leaves new messages there until netloop
+// has ended its pass, so that they share the next one. Publishers wait if they get far ahead of that (runsAhead). Invalidations are
+// never put off.
+
+const (
+	sliceReceivers = 4 << 10 // about how many times one slice gives a client a message or a run
+
+	// A run is consecutive messages for the same subscribers. It is copied to one buffer, which they share.
+	runReceiversMin = 16
+	runMessageMax   = 4 << 10 // bytes
+	runMax          = 64 << 10
+
+	// Bytes that have been added to an inbox since its last pass began: see runsAhead.
+	aheadLow  = 256 << 10
+	aheadHigh = pubsub.InboxBytesHigh / 2
+)
+
+// delivery is a loop's state for the messages in its inbox.
+type delivery struct {
+	added    uint64 // Inbox.Added when the loop was last free to take new messages
+	putOff   bool   // messages were left in the inbox
+	putOffIn uint32 // Commits.Generation at that time
+}
 
 // newInbox returns the inbox for messages to the clients of a loop.
 func (state *loopState) newInbox() *pubsub.Inbox {
-	deliver := state.deliverPushes
-	return pubsub.NewInbox(func() { state.loop.Post(deliver) }, deliver)
+	slice := state.deliverSlice
+	return pubsub.NewInbox(func() { state.loop.Post(slice) }, func() { state.deliverPushes(math.MaxInt) })
 }
 
 // push sends b, which must not change any more, to a client of any loop. Any goroutine, also
@@ -39,27 +65,129 @@ func (cl *Client) push(b []byte) {
 	cl.state.inbox.Push(cl, b)
 }
 
-// deliverPushes sends the messages in the inbox to the clients of the loop. On the loop.
-func (state *loopState) deliverPushes() {
-	list := state.inbox.Take()
+// deliverSlice delivers as much of the inbox as is due in this round. Tick calls it again while anything waits. On the loop.
+func (state *loopState) deliverSlice() {
+	in, d, generation := state.inbox, &state.delivery, state.f.commits.Generation()
+	free := !in.Begun() && !state.loop.Broadcasting()
+	if free {
+		d.added = in.Added()
+	}
+	switch {
+	case in.Personal(), d.putOff && d.putOffIn != generation:
+		in.Flush()
+	case in.Begun(), free && in.Waiting():
+		state.deliverPushes(sliceReceivers)
+	}
+	d.putOff, d.putOffIn = in.Waiting(), generation
+}
+
+// hasMessages reports whether messages wait in the inbox, or may not be written yet.
+func (state *loopState) hasMessages() bool {
+	return state.inbox.Waiting() || state.inbox.Added() != state.delivery.added
+}
+
+// deliverBefore delivers the messages that must come before the replies to a client's next requests, which have size bytes. It returns
+// false if these have to wait for a later round. On the client's loop.
+func (cl *Client) deliverBefore(size int) (serve bool) {
+	state, in := cl.state, cl.state.inbox
+	if cl.runsAhead(size) && !in.Begun() {
+		state.deliverSlice()
+	}
+	if cl.runsAhead(size) {
+		cl.Conn.ServeAll()
+		return false
+	}
+	if cl.Flags&command.GetsPushes != 0 || in.Personal() || in.Added()-state.delivery.added > aheadHigh && in.Crowded() {
+		in.Flush()
+	}
+	return true
+}
+
+// runsAhead reports whether a client's next requests, of size bytes, are likely to add to messages that come faster than the loop writes
+// them. Those of other clients go on.
+func (cl *Client) runsAhead(size int) bool {
+	ahead := cl.state.inbox.Added() - cl.state.delivery.added
+	if ahead <= aheadLow {
+		return false
+	}
+	last, floods := cl.LastCmd, size > floodBytes
+	publisher := last != nil && (last.Flags&command.PubSub != 0 || last.RunsScripts || last.Mode == command.Transaction) ||
+		wroteLast(cl.Session) && cl.state.f.eng.Settings().NotifyMask != 0
+	if ahead > aheadHigh {
+		return publisher || floods
+	}
+	return publisher && floods
+}
+
+// deliverPushes sends the oldest messages in the inbox to the clients of the loop, until it has had receiversMax receivers. On the loop.
+func (state *loopState) deliverPushes(receiversMax int) {
+	list, done := state.inbox.Take(), 0
 	state.delivering = true
-	for i := range list {
-		p := &list[i]
-		if p.Owner == nil {
-			for _, m := range p.To {
-				state.deliverPush(m.Sub.Owner.(*Client), p.Bytes[m.Sub.Proto()], len(p.To))
-			}
-			continue
-		}
-		cl := p.Owner.(*Client)
-		if p.Lost && !cl.closed && !cl.Conn.Closing() {
-			cl.CloseOverLimit()
-			continue
-		}
-		state.deliverPush(cl, p.Bytes[0], 1)
+	for receivers := 0; done < len(list) && receivers < receiversMax; {
+		run := firstRun(list[done:])
+		state.deliverRun(run)
+		done += len(run)
+		receivers += max(len(run[0].To), 1)
 	}
 	state.delivering, state.batchWait = false, quorum.CommitWait{}
-	state.inbox.Done(list)
+	state.inbox.Done(done)
+	state.delivery.putOff = state.delivery.putOff && state.inbox.Waiting()
+}
+
+// firstRun returns the run at the front of a list, or else its first entry. The messages of Sentinels are in no run, because they alone
+// are not held.
+func firstRun(list []pubsub.Push) []pubsub.Push {
+	to, count := list[0].To, 0
+	if len(to) < runReceiversMin {
+		return list[:1]
+	}
+	for size := 0; count < len(list) && size < runMax; count++ {
+		p := &list[count]
+		b := p.Bytes[to[0].Sub.Proto()]
+		if len(p.To) != len(to) || &p.To[0] != &to[0] || len(b) > runMessageMax || bytes.Contains(b, []byte(command.HelloChannel)) {
+			break
+		}
+		size += len(b)
+	}
+	return list[:max(count, 1)]
+}
+
+// deliverRun sends a run, or one entry of the inbox, to its clients.
+func (state *loopState) deliverRun(run []pubsub.Push) {
+	first := &run[0]
+	if first.Owner != nil {
+		cl := first.Owner.(*Client)
+		if first.Lost && !cl.closed && !cl.Conn.Closing() {
+			cl.CloseOverLimit()
+			return
+		}
+		state.deliverPush(cl, first.Bytes[0], 1)
+		return
+	}
+	var joined [len(first.Bytes)][]byte
+	for _, m := range first.To {
+		proto := m.Sub.Proto()
+		if joined[proto] == nil {
+			joined[proto] = joinRun(run, proto)
+		}
+		state.deliverPush(m.Sub.Owner.(*Client), joined[proto], len(first.To))
+	}
+}
+
+// joinRun returns the messages of a run in one encoding.
+func joinRun(run []pubsub.Push, proto uint8) []byte {
+	if len(run) == 1 {
+		return run[0].Bytes[proto]
+	}
+	size := 0
+	for i := range run {
+		size += len(run[i].Bytes[proto])
+	}
+	joined := make([]byte, 0, size)
+	for i := range run {
+		joined = append(joined, run[i].Bytes[proto]...)
+	}
+	return joined
 }
 
 // deliverPush sends b to one client; owners is the number of clients of the loop that get b.
@@ -82,7 +210,7 @@ func (state *loopState) deliverPush(cl *Client, b []byte, owners int) {
 	}
 	cl.NetOut += uint64(len(b))
 	state.counts.add(0, 0, uint64(len(b)))
-	if !cl.holdMessage(b) {
+	if !cl.holdMessage(b, owners) {
 		cl.Conn.Share(b, owners)
 	}
 	cl.noteReplies(cl.Conn.NextOut()) // NextOut includes the output that goes in the same write
@@ -94,7 +222,7 @@ func (state *loopState) sendPushes(cl *Client) {
 	cl.NetOut += uint64(len(b))
 	state.counts.add(0, 0, uint64(len(b)))
 	cl.noteUnasked(len(b))
-	if !cl.holdMessage(b) {
+	if !cl.holdMessage(b, borrowed) {
 		cl.Conn.Send(b)
 	}
 	cl.noteReplies(cl.Conn.NextOut())
@@ -107,19 +235,28 @@ const (
 	throttleSleep = 100 * time.Microsecond
 )
 
+// floodBytes is how many bytes of requests a publisher must send at once to be slowed down. A Sentinel publishes less.
+const floodBytes = 4 << 10
+
 // publishes reports whether the requests that were just served may have sent messages.
 func (cl *Client) publishes() bool {
 	return cl.LastCmd != nil && cl.LastCmd.Flags&command.PubSub != 0 || cl.state.f.eng.Settings().NotifyMask != 0
 }
 
 // throttlePublish lets other loops take their messages before this loop publishes more. It is
-// called after a client's requests and outside of the engine. It waits for a bounded time, so
-// loops cannot block each other for ever.
-func (state *loopState) throttlePublish() {
+// called after a client's requests of size bytes, and outside of the engine. It waits for a bounded
+// time, so loops cannot block each other for ever.
+func (cl *Client) throttlePublish(size int) {
+	state, f := cl.state, cl.state.f
+	if size > floodBytes && f.commits.on() && cl.publishes() && f.Memory.holdsMuch() {
+		// Its replies are held like its messages, so it waits for them.
+		cl.showsMessages = true
+		cl.Ran |= command.Shows
+	}
 	if state.inbox.Crowded() {
 		state.inbox.Flush()
 	}
-	for _, other := range state.f.loops {
+	for _, other := range f.loops {
 		for n := 0; n < throttleTurns && other.inbox.Crowded(); n++ {
 			time.Sleep(throttleSleep)
 		}

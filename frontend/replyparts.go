@@ -9,15 +9,22 @@ import (
 
 // While a long command reads one large value, its reply is sent in parts (engine: replyparts.go), so
 // that only one part waits in memory. Messages and invalidations that arrive meanwhile wait for
-// the end of the reply, as with every long command.
+// the end of the reply, as with every long command. A part is held like any other reply, and the next one is made when the client
+// has taken it.
 
 // replyPartTimeout is how long a client may take for one part of up to 4 MB. After this time the rest of
 // the reply is copied, so that a client which never reads does not keep an engine worker for ever.
 // A command that wants to change the key does not wait for it: the rest is copied at once then.
 const replyPartTimeout = 10 * time.Minute
 
-// crowdBytes is the memory of all unsent replies from which on parts are deduplicated, which costs the loop a pass over them.
+// crowdBytes is the memory of all unsent replies from which on those of long commands are deduplicated, which costs the loop a pass over
+// them. It is also the most that is deduplicated at a time.
 const crowdBytes = 16 << 20
+
+// deduplicates reports whether size bytes of a reply that was not made by Serve are deduplicated.
+func (m *ClientMemory) deduplicates(size int) bool {
+	return size > heldShort && size <= crowdBytes && m.ReplyBytes() > crowdBytes
+}
 
 // awaitsTask reports whether the client waits for a long command, and not that command for the client to read.
 func (cl *Client) awaitsTask() bool {
@@ -28,7 +35,7 @@ func (cl *Client) awaitsTask() bool {
 // sendsAhead reports whether the beginning of a client's reply may be sent while the rest is
 // being written. On the client's loop, when the long command is about to begin.
 func (cl *Client) sendsAhead() bool {
-	return cl.Unfinished != nil && !cl.Muted() && cl.held.size == 0 && !cl.state.f.commits.on() && !(cl.state.f.durable.on.Load() && wroteLast(cl.Session)) &&
+	return cl.Unfinished != nil && !cl.Muted() && !cl.recovers() && !(cl.state.f.durable.on.Load() && wroteLast(cl.Session)) &&
 		cl.Flags&(command.Replica|command.Monitor|command.CloseAfterReply) == 0
 }
 
@@ -62,20 +69,17 @@ func (cl *Client) sendPart(pieces [][]byte, end func()) {
 		end()
 		return
 	}
-	f, size := cl.state.f, 0
-	crowded := f.Memory.ReplyBytes() > crowdBytes
-	for _, piece := range pieces {
-		size += len(piece)
-		if crowded {
-			cl.Conn.SendDeduplicated(piece)
-		} else {
-			cl.Conn.Give(piece)
-		}
-	}
+	f, size := cl.state.f, sizeOf(pieces)
+	cl.sendReply(pieces, size, false)
+	cl.midReply = cl.midReply || size > 0
 	cl.LastSeen = f.Clock.NowMs() // it has taken the part before
 	cl.Unfinished.Ahead += size
 	cl.NetOut += uint64(size)
 	cl.state.counts.add(0, 0, uint64(size))
 	cl.noteReplies(size)
-	cl.Conn.Drained(end)
+	if last := cl.held.last(); last.size > 0 {
+		last.makeMore().rest.Drained(cl.state.loop, end)
+	} else {
+		cl.Conn.Drained(end)
+	}
 }

@@ -40,10 +40,9 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	if replica {
 		h.f.replicas.Heard(cl, in)
 	}
-	if cl.readsSlowly() {
-		return 0, netloop.Later
+	if need = cl.putOff(len(in)); need != 0 {
+		return 0, need
 	}
-	state.inbox.Flush() // messages that were sent before these requests arrived come before the replies
 
 	from, commands, logged := len(l.Out), cl.Commands, state.worker.AOFMark()
 	state.beginBatch(cl, logged)
@@ -67,8 +66,8 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	if len(l.Out) > replyFree {
 		cl.checkOutput(c.PendingOut()) // before replies are held, as PendingOut does not count held ones
 	}
-	if !h.f.eng.Bus.Idle() && cl.publishes() || h.f.eng.Tracking.Any() {
-		state.throttlePublish()
+	if h.f.eng.Bus.Clients() > 0 && cl.publishes() || h.f.eng.Tracking.Any() {
+		cl.throttlePublish(consumed)
 	}
 	if cl.Misdirected != 0 {
 		cl.dismissIfMisdirected()
@@ -123,6 +122,18 @@ func (cl *Client) closeOverMemory() bool {
 		cl.state.noteMemory(cl, cl.footprint())
 	}
 	return false
+}
+
+// putOff returns until when size bytes of a client's requests have to wait: netloop.Later or netloop.Again. If they need not, it delivers
+// the messages that come before their replies, and returns 0.
+func (cl *Client) putOff(size int) (need int) {
+	if cl.readsSlowly() {
+		return netloop.Later
+	}
+	if cl.state.hasMessages() && !cl.deliverBefore(size) {
+		return netloop.Again
+	}
+	return 0
 }
 
 // readsSlowly reports whether a client's requests have to wait, because much output still waits for the client.
@@ -209,14 +220,16 @@ func (h handler) halt(cl *Client, held bool) (goesOn bool) {
 // replyLate sends a reply, in pieces, to a client that has waited for it. The reply takes the same steps as one in Serve. wrote
 // means that its command may have changed something. On the client's loop.
 func (cl *Client) replyLate(pieces [][]byte, wrote bool) {
-	size := 0
+	size := sizeOf(pieces)
+	cl.state.countServed(cl, 0, 0, size)
+	cl.checkOutput(cl.Conn.PendingOut() + size)
+	cl.sendReply(pieces, size, wrote)
+}
+
+// sizeOf returns the bytes of all pieces.
+func sizeOf(pieces [][]byte) (size int) {
 	for _, piece := range pieces {
 		size += len(piece)
 	}
-	cl.state.countServed(cl, 0, 0, size)
-	cl.checkOutput(cl.Conn.PendingOut() + size)
-	w := cl.shows()
-	for _, piece := range pieces {
-		cl.sendReply(piece, wrote, &w)
-	}
+	return size
 }

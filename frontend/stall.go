@@ -120,8 +120,7 @@ func (cl *Client) settle(inherited int64) (answered bool) {
 	case !answered && cl.held.more().wait.Since != 0:
 		cl.refuseHeld()
 	case !answered || closes:
-		cl.held, cl.closedByServer = held{}, true
-		cl.Conn.CloseAfterWrite()
+		cl.endWithoutHeld()
 	}
 	cl.held.listed = true // releaseHeld takes the client from the list
 	return answered

@@ -39,7 +39,7 @@ func loops(n int) []*Inbox {
 					c.got = append(c.got, string(p.Bytes[m.Sub.Proto()]))
 				}
 			}
-			in.Done(waiting)
+			in.Done(len(waiting))
 		})
 		list[i] = in
 	}
@@ -272,7 +272,7 @@ func TestPublishAllocates(t *testing.T) {
 	}
 	// Allocations by the inboxes' test double do not count.
 	for _, in := range ins {
-		in.deliver = func() { in.Done(in.Take()) }
+		in.deliver = func() { in.Done(len(in.Take())) }
 	}
 	bus.Subscribe(clients[0].sub, Channel, []byte("other"))
 	check("another channel", 0)
@@ -282,4 +282,26 @@ func TestPublishAllocates(t *testing.T) {
 	check("100 subscribers", 1)
 	bus.SetProto(clients[0].sub, 3)
 	check("two protocols", 2)
+}
+
+func TestUnsubscribeDeliversTheRestOfAPartlyDeliveredInbox(t *testing.T) {
+	var bus Bus
+	in, c := loops(1)[0], &client{}
+	c.sub = NewSubscriber(c, in, 2)
+	bus.Subscribe(c.sub, Channel, []byte("c"))
+	bus.Publish([]byte("c"), []byte("1"))
+	bus.Publish([]byte("c"), []byte("2"))
+	in.Take()
+	in.Done(1)
+	if !in.Waiting() || in.Personal() {
+		t.Errorf("waiting %t, personal %t", in.Waiting(), in.Personal())
+	}
+	in.Push(c, []byte("3"))
+	if !in.Personal() {
+		t.Error("an entry with an owner is not personal")
+	}
+	bus.Unsubscribe(c.sub, Channel, []byte("c"))
+	if want := wire(2, "message", "c", "2") + "3"; strings.Join(c.got, "") != want || in.Waiting() || in.Personal() {
+		t.Errorf("got %q, waiting %t, personal %t", c.got, in.Waiting(), in.Personal())
+	}
 }

@@ -17,7 +17,7 @@
 //	    inbox of that loop, so that an entry may refer to them: a new subscriber
 //	    gets no older message, and one that unsubscribes has got every older message.
 //	P3  A topic without subscribers does not exist.
-//	P4  An inbox holds at most InboxBytesMax bytes; a subscriber that loses a
+//	P4  An inbox holds at most InboxBytesMax bytes besides those that its loop has taken; a subscriber that loses a
 //	    message for that reason is reported, so that its connection can be closed.
 //
 // The package must not block, and knows nothing of connections: Subscriber.Owner means something to

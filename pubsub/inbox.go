@@ -32,27 +32,46 @@ type Push struct {
 // Inbox holds what waits for the clients of one loop besides replies: messages of subscriptions and
 // invalidations, in the order in which they were added.
 type Inbox struct {
-	wake    func()
-	deliver func()
-	waiting atomic.Bool
+	wake     func()
+	deliver  func()
+	waiting  atomic.Bool   // list is not empty
+	begun    atomic.Bool   // some of taken are not delivered
+	personal atomic.Bool   // see Personal
+	added    atomic.Uint64 // see Added
 
-	mu    sync.Mutex
-	list  []Push
-	spare []Push // the last drained list, empty, for reuse
-	bytes int
-	lost  map[any]struct{} // owners that the present list reports as having lost messages
+	taken []Push // the list that the loop is delivering; only the loop uses it
+	done  int    // entries of taken that are delivered
+
+	mu     sync.Mutex
+	list   []Push
+	spare  []Push // the last drained list, empty, for reuse
+	bytes  int
+	owners bool             // list has bytes of Push
+	lost   map[any]struct{} // owners that the present list reports as having lost messages
 }
 
 // NewInbox returns the inbox of a loop. wake has the loop call Flush soon; it is called by any
-// goroutine, under locks. deliver takes the waiting entries (Take, Done) and sends them to the
-// connections; it is called by Flush, on the loop.
+// goroutine, under locks. deliver sends all entries that one Take returns to the
+// connections, and calls Done; it is called by Flush, on the loop.
 func NewInbox(wake, deliver func()) *Inbox { return &Inbox{wake: wake, deliver: deliver} }
 
 // Waiting reports whether anything waits in the inbox. Any goroutine may ask.
-func (in *Inbox) Waiting() bool { return in.waiting.Load() }
+func (in *Inbox) Waiting() bool { return in.waiting.Load() || in.begun.Load() }
+
+// Begun reports whether the loop has delivered only a part of what it has taken.
+func (in *Inbox) Begun() bool { return in.begun.Load() }
+
+// Personal reports whether bytes of Push may be waiting. Without such, only subscribers get anything.
+func (in *Inbox) Personal() bool { return in.personal.Load() }
+
+// Added returns the bytes of all entries that have ever been added.
+func (in *Inbox) Added() uint64 { return in.added.Load() }
 
 // Flush delivers the waiting entries. On the loop.
 func (in *Inbox) Flush() {
+	if in.begun.Load() {
+		in.deliver()
+	}
 	if in.waiting.Load() {
 		in.deliver()
 	}
@@ -71,10 +90,13 @@ func (in *Inbox) add(p Push, size int) {
 		in.lose(p)
 	} else {
 		in.bytes += size + entryBytes
+		in.added.Add(uint64(size + entryBytes))
 		in.list = append(in.list, p)
+		in.owners = in.owners || p.Owner != nil
 	}
-	first := len(in.list) > 0 && !in.waiting.Load()
+	first := len(in.list) > 0 && !in.waiting.Load() || in.owners && !in.personal.Load()
 	if first {
+		in.personal.Store(in.personal.Load() || in.owners)
 		in.waiting.Store(true)
 	}
 	in.mu.Unlock()
@@ -102,27 +124,35 @@ func (in *Inbox) lose(p Push) {
 	}
 }
 
-// Take returns the waiting entries, the oldest first; they are borrowed until Done. On the loop, in
-// deliver.
+// Take returns the oldest entries, which are borrowed until Done: those that the last Done has left, or else all that wait. On the loop.
 func (in *Inbox) Take() []Push {
+	if in.begun.Load() {
+		return in.taken[in.done:]
+	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	list := in.list
+	in.taken = in.list
 	in.list, in.spare = in.spare, nil
-	in.bytes, in.lost = 0, nil
+	in.bytes, in.lost, in.owners = 0, nil, false
 	in.waiting.Store(false)
-	return list
+	return in.taken
 }
 
-// Done gives the list back that Take returned.
-func (in *Inbox) Done(list []Push) {
-	clear(list)
-	if cap(list) > entriesKept {
+// Done says that the first count entries of the last Take are delivered.
+func (in *Inbox) Done(count int) {
+	clear(in.taken[in.done:][:count])
+	in.done += count
+	in.begun.Store(in.done < len(in.taken))
+	if in.done < len(in.taken) {
 		return
 	}
 	in.mu.Lock()
-	in.spare = list[:0]
-	in.mu.Unlock()
+	defer in.mu.Unlock()
+	if cap(in.taken) <= entriesKept {
+		in.spare = in.taken[:0]
+	}
+	in.taken, in.done = nil, 0
+	in.personal.Store(in.owners)
 }
 
 // Crowded reports whether so many bytes wait that publishers should yield to the loop. Any
