@@ -14,13 +14,13 @@ type salvageScene struct {
 func newSalvageScene(t *testing.T) *salvageScene {
 	_, candidate, survivor := scriptedGroup(t)
 	survivor.sees.End += 5000
-	return &salvageScene{candidate, survivor, failing("", 0)}
+	return &salvageScene{candidate, survivor, failing(anyKind, 0)}
 }
 
-// failing returns a function by which the first n requests of a kind fail.
+// failing returns a function by which the first n requests of a kind fail; anyKind: of both rounds.
 func failing(kind Kind, n int) func(*Message) bool {
 	return func(request *Message) bool {
-		if request.Kind != kind {
+		if kind != anyKind && request.Kind != kind {
 			return false
 		}
 		n--
@@ -28,7 +28,10 @@ func failing(kind Kind, n int) func(*Message) bool {
 	}
 }
 
-const always = 1 << 30
+const (
+	anyKind Kind = ""
+	always       = 1 << 30
+)
 
 // salvage gives the order, and returns its outcome: why the candidate has not won.
 func (s *salvageScene) salvage(t *testing.T, accepted bool) (reason string) {
@@ -82,7 +85,7 @@ func TestSalvageWaitsForASlowSurvivor(t *testing.T) {
 	}{
 		{"slow promise", true, Prepare},
 		{"slow promise without a report", false, Prepare},
-		{"slow answer to the second PreVote", true, PreVote},
+		{"silence at the second command", true, anyKind},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s := newSalvageScene(t)
@@ -121,7 +124,7 @@ func TestOnlyANewReportGivesUpASurvivor(t *testing.T) {
 				t.Fatalf("the salvage ends with %q", reason)
 			}
 
-			s.fails = func(*Message) bool { return true }
+			s.fails = failing(anyKind, always)
 			if reason := s.salvage(t, true); !strings.Contains(reason, name) || s.candidate.leading != nil {
 				t.Fatalf("the repeated salvage ends with %q", reason)
 			}
