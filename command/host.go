@@ -371,12 +371,13 @@ type GroupHost interface {
 	On() bool
 	// LacksReplicas reports whether the server is a master that has too few replicas to acknowledge writes. Anywhere.
 	LacksReplicas() bool
-	// Have notes that a member has the stream of an epoch up to an offset, or with offset -1 that it is still executing. Anywhere.
+	// Have notes that a member has the stream of an epoch up to an offset, or with a negative offset that it is still executing
+	// or receiving. Anywhere.
 	Have(member []byte, epoch uint64, offset int64)
 	// IsCommitted reports whether the stream of a replication ID is committed up to an offset, or becomes so soon,
-	// and else whether a slow command is the cause. In a Task only.
+	// and else whether a slow command or a slow transfer is the cause. In a Task only.
 	IsCommitted(replID string, offset int64) (committed, busy bool)
-	// AwaitShown reports whether, within min-sync-timeout, all changes so far are committed and this server is known to be the master.
+	// AwaitShown reports whether, before a timeout, all changes so far are committed and this server is known to be the master.
 	// Then what a command has read may leave the server. Not on an event loop.
 	AwaitShown() bool
 	// Exchange answers the request of a member that has connected from a host, or returns an error reply. In a Task only.

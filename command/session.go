@@ -48,7 +48,7 @@ const (
 	RecheckMemory // the running request has changed free memory or limits: Ctx.Grown, CONFIG SET, RESET
 	TakesRedirect // CLIENT CAPA redirect: a replica outside of a cluster sends the client to its master
 	ImportSource  // CLIENT IMPORT-SOURCE: in import-mode, expired keys and fields exist for the client
-	Throttled     // repl-lag-target: writes have to wait; the frontend decides this before each batch
+	Throttled     // writes have to wait for lagging replicas; the frontend decides this before each batch
 	Paced         // the next request is Postponed because of Throttled
 	FsyncAsked    // with AckAsked: a client of the master waits for this replica's fsync
 	RemovesCopies // no client: the session deletes keys that another node of the cluster has

@@ -28,7 +28,7 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 		return false
 	}
 	cutover := spec.Name == "syncslots" && len(args) > 2 && string(args[2]) == "TAKE"
-	v := ad.decide(arrived, s, spec, flags, takesSlots.when(cutover)|overLagWindow.when(isThrottled(s, spec, flags)))
+	v := ad.decide(arrived, s, spec, flags, takesSlots.when(cutover)|overLagWindow.when(ad.isThrottled(s, spec, flags)))
 	if v == mayRun {
 		return false
 	}
@@ -48,15 +48,24 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 	return true
 }
 
-// isThrottled reports whether repl-lag-target delays a request. A transaction waits once, at its EXEC. A slot migration does not wait,
-// because the clients of its keys would wait with it.
-func isThrottled(s *command.Session, spec *command.Spec, flags command.Flags) bool {
+// isThrottled reports whether a request waits for lagging replicas, because of repl-lag-target or min-sync-replicas. A transaction waits
+// once, at its EXEC. A slot migration does not wait, because the clients of its keys would wait with it.
+func (ad *admission) isThrottled(s *command.Session, spec *command.Spec, flags command.Flags) bool {
 	if s.Flags&command.Throttled == 0 {
 		return false
 	}
 	queued := s.Txn != nil && spec.Mode != command.Transaction
 	migrates := spec.Name == "migrate" || spec.Name == "restore-asking"
-	return !queued && !migrates && dataFlags(s, spec, flags)&command.Write != 0
+	return !queued && !migrates && (dataFlags(s, spec, flags)&command.Write != 0 || ad.publishesToGroup(s, spec, flags))
+}
+
+// publishesToGroup reports whether a request adds a message to a stream that has to be committed. That of a Sentinel does not count: its
+// PING would wait behind it.
+func (ad *admission) publishesToGroup(s *command.Session, spec *command.Spec, flags command.Flags) bool {
+	if spec.Mode == command.Transaction && s.Txn != nil {
+		flags |= s.Txn.Flags
+	}
+	return flags&command.Relays != 0 && !s.IsSentinel() && ad.e.hooks.Host.InGroup() && ad.relaysMessages()
 }
 
 // revokes is forbids for a request that was admitted in a state, and has then waited for the gate. Whoever had the gate before may have

@@ -178,7 +178,7 @@ var admissionRules = [...]admissionRule{
 	{arrived, pausedAll, 0, fromSubscriber, mustWait},
 	{starting, halted, heldByPause, fromSubscriber, mustWait},
 
-	// Last, so that repl-lag-target delays no error.
+	// Last, so that a lagging replica delays no error.
 	{starting, always, overLagWindow, fromSubscriber, mustAwaitTurn},
 }
 

@@ -52,6 +52,7 @@ type Feed struct {
 	_             [20]byte
 
 	mergedTo   atomic.Uint64 // number of the newest merged effect, readable without mu; set once per slice
+	recentEnd  atomic.Int64  // see RecentOffset
 	mu         sync.Mutex
 	rings      []*Ring
 	lastRing   int    // ring that held the newest merged effect; it probably holds the next one too
@@ -71,6 +72,7 @@ type Feed struct {
 func New(offset int64, windowBytes int64) *Feed {
 	f := &Feed{nextNumber: 1, streamDB: noDB, lastDB: noDB, wakeup: make(chan struct{}, 1)}
 	f.win.init(offset, windowBytes)
+	f.recentEnd.Store(offset)
 	return f
 }
 
@@ -176,6 +178,9 @@ func (f *Feed) Offset() int64 {
 	_, offset := f.Merged()
 	return offset
 }
+
+// RecentOffset is Offset without the mutex: it does not include a merge that is under way.
+func (f *Feed) RecentOffset() int64 { return f.recentEnd.Load() }
 
 // Selected returns the database that the stream has selected at its end. It is -1 after AppendRaw:
 // only the caller of AppendRaw knows the database then.
@@ -284,6 +289,9 @@ func (f *Feed) flush() {
 // merges what is left then.
 func (f *Feed) unlock() {
 	for round := 0; ; round++ {
+		if f.recentEnd.Load() != f.win.end {
+			f.recentEnd.Store(f.win.end)
+		}
 		if len(f.win.notify) > 0 {
 			f.unlockAndNotify()
 		} else {

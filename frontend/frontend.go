@@ -146,7 +146,7 @@ type loopState struct {
 	sessions   map[uint64]*Client
 	roster     roster
 	postponed  []*Client     // clients that CLIENT PAUSE keeps waiting, the first one first
-	pacing     loopPacing    // clients that repl-lag-target keeps waiting
+	pacing     loopPacing    // writers that wait for lagging replicas
 	probations []*probation  // connections above maxclients that may be those of other servers, the oldest first
 	inbox      *pubsub.Inbox // messages for the clients of the loop
 	deadlines  deadlines     // clients that wait for keys until a certain time

@@ -46,7 +46,6 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 
 	from, commands, logged := len(l.Out), cl.Commands, state.worker.AOFMark()
 	state.beginBatch(cl, logged)
-	cl.throttle()
 	consumed, need = state.execute(cl, in)
 	held := false
 	if cl.local != nil {
@@ -149,7 +148,9 @@ func (state *loopState) execute(cl *Client, in []byte) (consumed, need int) {
 	l := state.loop
 	state.serving = cl
 	cl.beginSlice()
+	cl.throttle()
 	consumed, need, l.Out = state.worker.Serve(cl.Session, in, l.Out)
+	cl.endBatch()
 	if need == engine.More && state.worker.OutOfTime() {
 		cl.endSlice()
 	}

@@ -23,7 +23,7 @@ func (t *sharedTracker) reportExecution() {
 	}
 }
 
-// noteExecution tells the tracker of a replica that a slow command is why its clients wait.
+// noteExecution tells the tracker of a replica that a slow command, or a slow commit, is why its clients wait.
 func (t *sharedTracker) noteExecution() {
 	t.lock()
 	defer t.trackerMu.Unlock()

@@ -234,7 +234,7 @@ func (w world) View() rules.View {
 	v.Place = w.Place()
 	v.DiskFailing = w.Serving().Reason == serving.DiskFailing
 	v.Acks = w.acks()
-	v.Executing = w.piece.Load() != 0
+	v.Executing = w.piece.Load() != 0 || w.Repl.Receiving()
 	if !w.started || w.Status().NeedsEmpty {
 		w.Engine.Exclusive(func() { v.Empty = w.Engine.KS.Len() == 0 })
 	}

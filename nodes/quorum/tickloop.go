@@ -32,7 +32,7 @@ func (t *sharedTracker) tickLoop() {
 			ticking = false
 			t.watchLoops()
 			if !t.isBusy() {
-				t.commits.GiveUp(t.g.Clock.MonoNs() - int64(t.g.settings.Load().timeout))
+				t.commits.GiveUp(t.expiredBefore())
 				log.check(t.g)
 			}
 		}
@@ -43,6 +43,13 @@ func (t *sharedTracker) tickLoop() {
 			timer.Reset(tickInterval)
 		}
 	}
+}
+
+// expiredBefore returns the time before which output must have begun to wait, to be given up now.
+func (t *sharedTracker) expiredBefore() int64 {
+	t.lock()
+	defer t.trackerMu.Unlock()
+	return t.tracker.ExpiredBefore(t.g.Clock.MonoNs())
 }
 
 // assign finds the position of the sequence numbers that the frontend has given out.
@@ -72,7 +79,7 @@ func (t *sharedTracker) tick(wanted bool) {
 	if t.tracker.Tally() != nil {
 		t.g.Engine.Feed.Merge()
 		t.mark()
-		t.tracker.Synced(t.g.Repl.OnDisk()) // the settings may have changed
+		t.tracker.Synced(now, t.g.Repl.OnDisk()) // the settings may have changed
 	}
 	t.carryOut(t.tracker.Tick(now, wanted, t.commits.Position(), t.g.Status()))
 }
@@ -93,20 +100,26 @@ func (t *sharedTracker) askMaster() {
 		if from == nil || replID == "" || position <= t.commits.Committed() {
 			continue
 		}
-		reply, err := t.g.peers.request(*from, "REPLCONF", "SAFE", strconv.FormatInt(end, 10), "HISTORY", replID)
-		if err == nil && reply.Int == 1 {
-			t.lock()
-			t.tracker.Confirmed(position, generation)
-			t.publish()
-			t.trackerMu.Unlock()
-			continue
-		}
-		if err == nil && reply.Int == rules.StillExecuting {
-			t.noteExecution()
-		}
-		select {
-		case <-t.g.Stop:
-		case <-time.After(askAgain):
+
+		// While the commit is under way the question stays the same: a replica that is ahead of the others may never hear yes for its newest data.
+		for asks := true; asks; {
+			reply, err := t.g.peers.request(*from, "REPLCONF", "SAFE", strconv.FormatInt(end, 10), "HISTORY", replID)
+			if err == nil && reply.Int == 1 {
+				t.lock()
+				t.tracker.Confirmed(position, generation)
+				t.publish()
+				t.trackerMu.Unlock()
+				break
+			}
+			asks = err == nil && reply.Int == rules.StillExecuting && t.source.Load() == from
+			if asks {
+				t.noteExecution()
+			}
+			select {
+			case <-t.g.Stop:
+				return
+			case <-time.After(askAgain):
+			}
 		}
 	}
 }

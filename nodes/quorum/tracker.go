@@ -11,8 +11,12 @@ import (
 	rules "kvorum/rules/quorum"
 )
 
-// drainWaitMax is how long a master that is replaced lets its last replies be committed. A planned change then fails no request.
-const drainWaitMax = 200 * time.Millisecond
+// A master that is replaced lets its last replies be committed, so that a planned change fails no request. It waits until its members have
+// made no progress for drainIdleMax. drainWaitMax is less than a candidate waits for its promise.
+const (
+	drainIdleMax = 200 * time.Millisecond
+	drainWaitMax = 2 * time.Second
+)
 
 // sharedTracker shares a rules.CommitTracker between goroutines, gives it the state of the server, and publishes what it decides to the frontend
 // and the engine. It decides nothing itself.
@@ -72,7 +76,9 @@ func (t *sharedTracker) serve(r rules.Rule) {
 		t.publishQuorumState()
 		t.trackerMu.Unlock()
 		t.g.Engine.Exclusive(func() {})
-		t.await(drainWaitMax, false)
+		t.await(drainIdleMax, false, func(since, now int64) bool {
+			return now-since < int64(drainWaitMax) && t.tracker.AdvancedSince(now, now-int64(drainIdleMax))
+		})
 		t.g.Frontend.AwaitLoops()
 		t.lock()
 	}
@@ -149,8 +155,9 @@ func (t *sharedTracker) publish() {
 	})
 }
 
-// publishQuorumState tells the engine whether commands with data may run. The mutex is held.
+// publishQuorumState tells the engine whether commands with data may run, and then the frontend whether writers wait. The mutex is held.
 func (t *sharedTracker) publishQuorumState() {
+	defer t.publishWriteLimit()
 	s := t.tracker.QuorumState(t.g.Clock.MonoNs(), t.g.Status())
 	if s == t.quorumState {
 		return
@@ -162,6 +169,9 @@ func (t *sharedTracker) publishQuorumState() {
 		t.g.Frontend.ResumeAll()
 	}
 }
+
+// publishWriteLimit tells the frontend how far the stream may grow. The mutex is held.
+func (t *sharedTracker) publishWriteLimit() { t.g.Frontend.LimitWrites(t.tracker.WriteLimit()) }
 
 // mark tells the tracker how far the stream is. The mutex is held.
 func (t *sharedTracker) mark() {
@@ -186,14 +196,20 @@ func (t *sharedTracker) Sending(end int64) {
 func (t *sharedTracker) Have(member []byte, epoch uint64, offset int64) {
 	t.lock()
 	defer t.trackerMu.Unlock()
+	now := t.g.Clock.MonoNs()
 	if offset == rules.StillExecuting {
-		t.tracker.MemberExecuting(t.g.Clock.MonoNs(), string(member), epoch)
+		t.tracker.MemberExecuting(now, string(member), epoch)
 		return
 	}
-	changed, wanted := t.tracker.Acknowledged(member, epoch, offset)
+	if offset < rules.StillExecuting {
+		t.tracker.Received(now, member, epoch, rules.ReceivedReport(offset))
+		return
+	}
+	changed, wanted := t.tracker.Acknowledged(now, member, epoch, offset)
 	if changed {
 		t.publish()
 	}
+	t.publishWriteLimit()
 	if wanted {
 		t.commits.Want()
 	}
@@ -209,8 +225,9 @@ func (t *sharedTracker) Synced() {
 	if t.tracker.Alone() { // without a replica nobody calls Sending
 		t.mark()
 	}
-	t.tracker.Synced(t.g.Repl.OnDisk())
+	t.tracker.Synced(t.g.Clock.MonoNs(), t.g.Repl.OnDisk())
 	t.publish()
+	t.publishWriteLimit()
 }
 
 // Applying implements repl.Group.
@@ -257,8 +274,9 @@ func (t *sharedTracker) Replacing() {
 	t.publish()
 }
 
-// await reports whether all changes so far are committed within some time, and with leased whether a lease covers the present, too.
-func (t *sharedTracker) await(timeout time.Duration, leased bool) bool {
+// await reports whether all changes so far are committed in time, and with leased whether a lease covers the present, too. After each
+// interval it asks goesOn, with the mutex held, whether to wait any longer.
+func (t *sharedTracker) await(interval time.Duration, leased bool, goesOn func(since, now int64) bool) bool {
 	a := &awaiting{done: make(chan bool, 1)}
 	t.lock()
 	a.wait = rules.CommitWait{Since: t.g.Clock.MonoNs(), Position: t.commits.Position(), Generation: t.commits.Generation()}
@@ -269,17 +287,23 @@ func (t *sharedTracker) await(timeout time.Duration, leased bool) bool {
 	t.publish()
 	t.trackerMu.Unlock()
 	t.commits.Want()
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	select {
-	case committed := <-a.done:
-		return committed && a.wait.Generation == t.commits.Generation()
-	case <-timer.C:
-	case <-t.g.Stop:
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for waits := true; waits; {
+		select {
+		case committed := <-a.done:
+			return committed && a.wait.Generation == t.commits.Generation()
+		case <-ticker.C:
+		case <-t.g.Stop:
+			waits = false
+		}
+		t.lock()
+		waits = waits && (len(a.done) > 0 || goesOn(a.wait.Since, t.g.Clock.MonoNs()))
+		if !waits {
+			t.awaiting = slices.DeleteFunc(t.awaiting, func(other *awaiting) bool { return other == a })
+		}
+		t.trackerMu.Unlock()
 	}
-	t.lock()
-	defer t.trackerMu.Unlock()
-	t.awaiting = slices.DeleteFunc(t.awaiting, func(other *awaiting) bool { return other == a })
 	return false
 }
 
@@ -288,8 +312,8 @@ func (t *sharedTracker) AwaitShown() bool {
 	return (t.counts.Load() || !t.inGroup.Load()) && t.awaitUnlessTimedOut(true)
 }
 
-// AwaitCommitted reports whether the changes of all commands that have begun are committed within min-sync-timeout, which a slow command
-// suspends. Not to be called by a command.
+// AwaitCommitted reports whether the changes of all commands that have begun are committed before a held reply would be given up.
+// Not to be called by a command.
 func (t *sharedTracker) AwaitCommitted() bool {
 	t.g.Engine.Exclusive(func() {})
 	return t.awaitUnlessTimedOut(false)
@@ -297,20 +321,7 @@ func (t *sharedTracker) AwaitCommitted() bool {
 
 // awaitUnlessTimedOut is await for as long as a held reply would wait.
 func (t *sharedTracker) awaitUnlessTimedOut(leased bool) bool {
-	for generation := t.commits.Generation(); generation == t.commits.Generation(); {
-		if t.await(t.g.settings.Load().timeout, leased) {
-			return generation == t.commits.Generation()
-		}
-		select {
-		case <-t.g.Stop:
-			return false
-		default:
-		}
-		if !t.isBusy() {
-			break
-		}
-	}
-	return false
+	return t.await(tickInterval, leased, func(since, now int64) bool { return since >= t.tracker.ExpiredBefore(now) })
 }
 
 // Open lets a master of a cluster serve its slots in an epoch, or with epoch 0 says why it may not yet.
@@ -330,6 +341,11 @@ func (t *sharedTracker) IsCommitted(replID string, offset int64) (committed, bus
 	t.lock()
 	known := t.tracker.HasCommitted(offset)
 	t.trackerMu.Unlock()
-	timeout := min(askTimeout, t.g.settings.Load().timeout) / 2 // the replica must hear of a slow command before it gives up
-	return (known || t.await(timeout, false)) && generation == t.commits.Generation(), t.isBusy()
+	wait := min(askTimeout, t.g.settings.Load().timeout) / 2 // the replica must hear of a slow commit before it gives up
+	committed = known || t.await(wait, false, func(_, now int64) bool {
+		known = t.tracker.HasCommitted(offset) // in a burst, that comes long before the commit of all changes so far
+		busy = t.tracker.Busy(now) || t.tracker.AdvancedSince(now, now-int64(wait)/2)
+		return false
+	})
+	return (committed || known) && generation == t.commits.Generation(), busy
 }

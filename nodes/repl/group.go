@@ -14,7 +14,8 @@ import (
 )
 
 // With min-sync-replicas the server's group says whose data it takes, and when it becomes a master (package nodes/quorum). A
-// member tells its master after each piece of the stream how much it has: REPLCONF HAVE offset member epoch.
+// member tells its master after each piece of the stream how much it has: REPLCONF HAVE offset member epoch. Negative offsets report
+// work on a piece that takes long: quorum.StillExecuting and quorum.ReceivedReport.
 
 // Group is what replication needs from the group of a server.
 type Group interface {
@@ -47,9 +48,10 @@ func (r *Node) SetGroup(g Group) { r.group = g }
 
 // confirmer tells a master how much of its stream this member has.
 type confirmer struct {
-	on        atomic.Bool  // to.Epoch is not 0
-	last      atomic.Int64 // offset of the last confirmation to the master of to, -1 if there was none
-	grantedAt atomic.Int64 // monotonic milliseconds of the last confirmation
+	on         atomic.Bool  // to.Epoch is not 0
+	last       atomic.Int64 // offset of the last confirmation to the master of to, -1 if there was none
+	grantedAt  atomic.Int64 // monotonic milliseconds of the last confirmation
+	reportedAt atomic.Int64 // monotonic milliseconds of the last report of received bytes; 0: none
 
 	mu        sync.Mutex // guards the following fields
 	to        quorum.Replicate
@@ -85,6 +87,38 @@ func (r *Node) confirm() {
 	c.last.Store(end)
 	c.grantedAt.Store(r.NowMs())
 	c.send(end)
+}
+
+const (
+	// reportReceivedMs is the least time between a report of received bytes and the report or confirmation before it.
+	reportReceivedMs = 20
+	// receivingMs is for how long after such a report the member counts as receiving.
+	receivingMs = 1000
+)
+
+// reportReceived tells the master how much of the stream has arrived, if this member cannot confirm it yet: a large command is
+// incomplete, or awaits its fsync. That grants no lease. The link's goroutine calls it.
+func (r *Node) reportReceived(end int64) {
+	c := &r.confirmer
+	if !c.on.Load() || end <= c.last.Load() {
+		return
+	}
+	now := r.NowMs()
+	if now-max(c.grantedAt.Load(), c.reportedAt.Load()) < reportReceivedMs {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.link == r.link.Load() && c.confirmed >= 0 { // a master of an earlier version ignores the report only after a confirmation
+		c.reportedAt.Store(now)
+		c.send(quorum.ReceivedReport(end))
+	}
+}
+
+// Receiving reports whether this member has just received a part of a command that is not complete yet. Any goroutine.
+func (r *Node) Receiving() bool {
+	at := r.confirmer.reportedAt.Load()
+	return at != 0 && r.NowMs()-at < receivingMs && r.confirmer.last.Load() == r.eng.Feed.Offset()
 }
 
 // ReportExecuting tells the master that this member is still executing its stream. That grants no lease. Any goroutine.

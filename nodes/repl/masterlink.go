@@ -19,6 +19,7 @@ type masterConn struct {
 	conn    net.Conn
 	id      uint64
 	created int64
+	start   int64 // offset of the first byte of the stream on this link
 
 	stall stallWatch
 
@@ -31,7 +32,7 @@ type masterConn struct {
 
 func (f *follower) newMasterConn(conn net.Conn) *masterConn {
 	s := f.node.eng.NewInternal()
-	m := &masterConn{r: f.node, conn: conn, id: s.ID, created: s.Created}
+	m := &masterConn{r: f.node, conn: conn, id: s.ID, created: s.Created, start: f.node.eng.Feed.Offset()}
 	m.note(f.apply.session, s.Created)
 	return m
 }

@@ -16,7 +16,7 @@ type View struct {
 	NoAckReason  string // why this replica acknowledges nothing; "" if no reason is known
 	Resyncs      bool   // this replica awaits, receives or loads a snapshot, which repl-timeout limits
 	DiskFailing  bool   // the data cannot be written, so the group file may fail, too
-	Executing    bool   // this replica is executing a piece of the stream
+	Executing    bool   // this replica is executing a piece of the stream, or receiving a large one
 	ApplyFailed  bool   // this replica has failed to apply or to load what it was sent, and waits before it tries again
 	AOF          AOF
 	Acks         Acks

@@ -1,17 +1,12 @@
 package quorum
 
-import (
-	"math"
-	"slices"
-	"sort"
-)
-
 // A member that executes a slow command acknowledges nothing, but has not failed. So min-sync-timeout counts from the last time at
 // which execution was known to be the cause of the wait. This only postpones errors: it commits nothing, and grants no lease.
 // A master with a witness need not wait, and marks a busy replica like an absent one.
 
 // StillExecuting is the offset of an acknowledgement by which a member reports that it is executing the stream. A master of an earlier
-// version ignores it, as it does any offset that it has heard before. It is also the answer to REPLCONF SAFE while a commit waits for such a member.
+// version ignores it, as it does any offset that it has heard before. It is also the answer to REPLCONF SAFE
+// while a commit waits for such a member, or for members that make progress.
 const StillExecuting = -1
 
 // stallsMax is how many stalls of a master can delay one acknowledgement: before the bytes are queued, before they are sent, and before
@@ -28,16 +23,17 @@ type busyState struct {
 
 // MemberExecuting notes the report of a member that it is executing the stream of an epoch.
 func (t *CommitTracker) MemberExecuting(now int64, member string, epoch uint64) {
-	if t.tally == nil || t.tally.Epoch() != epoch || t.tally.have[member] == nil {
+	if t.tally == nil || t.tally.Epoch() != epoch || t.tally.members[member] == nil {
 		return
 	}
-	t.tally.executingAt[member] = now
+	t.tally.members[member].executingAt = now
 	if at := t.tally.quorumAliveAt(now); at > t.busy.at {
 		t.busy = busyState{at: at, stalledAt: t.busy.stalledAt}
 	}
 }
 
-// Executing tells a replica that it is still executing a piece of the stream, or that its master waits for a member that is.
+// Executing tells a replica that it is still executing a piece of the stream, or that its master waits for members that
+// are executing or making progress.
 func (t *CommitTracker) Executing(now int64) { t.busy.at = now }
 
 // Stalled says that the server's own commands have kept it from talking to the members from began until now.
@@ -54,36 +50,7 @@ func (t *CommitTracker) Stalled(now, began int64) {
 	}
 }
 
-// Busy reports whether a slow command suspends min-sync-timeout. No output is Overdue then.
+// Busy reports whether a slow command suspends min-sync-timeout.
 func (t *CommitTracker) Busy(now int64) bool {
 	return t.busy.at != 0 && now-t.busy.at <= int64(t.settings.Timeout)
-}
-
-// quorumAliveAt returns the last time at which enough members of each list were executing, or had nothing to acknowledge.
-func (t *Tally) quorumAliveAt(now int64) int64 {
-	at := t.behindSince(now, t.own)
-	for _, l := range t.rule.Lists {
-		if l.K >= len(l.IDs) {
-			return math.MinInt64
-		}
-		t.sorts = t.sorts[:0]
-		for _, id := range l.IDs {
-			if id == t.rule.Self {
-				t.sorts = append(t.sorts, now)
-			} else {
-				t.sorts = append(t.sorts, max(t.executingAt[id], t.behindSince(now, t.Had(id))))
-			}
-		}
-		slices.Sort(t.sorts)
-		at = min(at, t.sorts[len(t.sorts)-1-l.K])
-	}
-	return at
-}
-
-// behindSince returns the time of the oldest uncommitted mark after an offset, or now if there is none.
-func (t *Tally) behindSince(now, offset int64) int64 {
-	if i := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].end > offset }); i < len(t.marks) {
-		return t.marks[i].at
-	}
-	return now
 }

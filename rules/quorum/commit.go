@@ -12,6 +12,7 @@ import (
 //
 //	Machine ───── SetRule ──────────────────────►┌───────────────┐─► Watermark   which held output may leave (release.go)
 //	master ────── Mark, Acknowledged, Synced ───►│ CommitTracker │─► QuorumState whether commands with data run
+//	master ────── Received (progress.go) ───────►│               │─► WriteLimit  whether writers wait for commits
 //	replica ───── Confirmed, Skipped, Replaced ─►│               │─► Effects     probes, questions to the master, ends of waits
 //	timer, waiting clients ── Tick, Assign ─────►└───────────────┘
 //
@@ -74,7 +75,7 @@ type CommitTracker struct {
 	settings  CommitSettings
 	rule      Rule
 	ruleSince int64
-	refuses   bool // the members have not acknowledged in time, so commands with data are refused
+	refuses   bool // the members have made no progress in time, so commands with data are refused
 	busy      busyState
 
 	generation  uint32
@@ -86,10 +87,12 @@ type CommitTracker struct {
 	formerBelow uint64 // see Watermark
 
 	// The following fields concern a master.
-	tally     *Tally // nil unless the server is the master, or drains
-	markedAt  int64  // time at which the stream was last seen to have grown
-	opened    uint64 // in a cluster: epoch in which the master may serve its slots
-	closedFor string // why the master may not serve its slots yet
+	tally       *Tally // nil unless the server is the master, or drains
+	markedAt    int64  // time at which the stream was last seen to have grown
+	committedAt int64  // time of the last acknowledgement that has completed a quorum; 0: none
+	rounds      rounds
+	opened      uint64 // in a cluster: epoch in which the master may serve its slots
+	closedFor   string // why the master may not serve its slots yet
 }
 
 // Configure changes the settings.
@@ -151,7 +154,7 @@ func (t *CommitTracker) NeedsPosition(r Rule) bool {
 func (t *CommitTracker) SetRule(now int64, r Rule, s ServerState) (e Effects) {
 	if t.tally != nil && r.Mode == Master { // the term goes on with other members
 		t.rule.Lists, t.rule.Watched, t.rule.Alone = r.Lists, r.Watched, r.Alone
-		t.tally.SetOwn(s.OnDisk)
+		t.tally.SetOwn(now, s.OnDisk)
 		t.tally.SetLists(r.Lists)
 		t.commit(t.tally.Committed)
 		return e
@@ -162,7 +165,7 @@ func (t *CommitTracker) SetRule(now int64, r Rule, s ServerState) (e Effects) {
 	t.wasMaster = t.wasMaster || t.tally != nil || t.rule.Awaited
 	t.rule, t.ruleSince, t.refuses = r, now, r.Bootstrapping
 	t.tally, t.opened, t.closedFor = nil, 0, ""
-	t.busy = busyState{}
+	t.busy, t.committedAt, t.rounds = busyState{}, 0, rounds{}
 
 	switch r.Mode {
 	case Plain:
@@ -177,7 +180,7 @@ func (t *CommitTracker) SetRule(now int64, r Rule, s ServerState) (e Effects) {
 	case Master:
 		t.wasMaster, t.formerBelow = false, 0
 		t.tally, t.markedAt = NewTally(r, now, s.Position, s.End), now
-		t.Synced(s.OnDisk)
+		t.Synced(now, s.OnDisk)
 	}
 	return e
 }
@@ -231,24 +234,24 @@ func (t *CommitTracker) Mark(now int64, position uint64, end int64) {
 
 // Acknowledged notes that a member has the stream of an epoch up to an offset. changed says that the Watermark has changed, and wanted
 // that Tick must be called soon, because a master that refuses commands may be able to serve again.
-func (t *CommitTracker) Acknowledged(member []byte, epoch uint64, offset int64) (changed, wanted bool) {
+func (t *CommitTracker) Acknowledged(now int64, member []byte, epoch uint64, offset int64) (changed, wanted bool) {
 	if t.tally == nil || t.tally.Epoch() != epoch {
 		return false, false
 	}
 	committed, leaseFrom := t.tally.Committed, t.tally.LeaseFrom
-	t.tally.Have(member, offset)
+	t.tally.Have(now, member, offset)
 	if t.tally.Committed == committed && t.tally.LeaseFrom == leaseFrom {
 		return false, false
 	}
 	t.commit(t.tally.Committed)
-	t.busy.stalls = 0
+	t.busy.stalls, t.committedAt = 0, now
 	return true, t.refuses
 }
 
 // Synced tells a master up to which offset its own AOF is fsynced; math.MaxInt64: commits do not wait for its AOF.
-func (t *CommitTracker) Synced(offset int64) {
+func (t *CommitTracker) Synced(now, offset int64) {
 	if t.tally != nil {
-		t.tally.SetOwn(offset)
+		t.tally.SetOwn(now, offset)
 		t.commit(t.tally.Committed)
 	}
 }
@@ -287,6 +290,7 @@ func (t *CommitTracker) Tick(now int64, wanted bool, position uint64, status *St
 		return e
 	}
 
+	t.rounds.advance(now, t.tally)
 	refused := t.refuses
 	t.refuses = t.lacksMembers(now)
 	if t.refuses && !refused {
@@ -301,8 +305,7 @@ func (t *CommitTracker) lacksMembers(now int64) bool {
 	if t.rule.Bootstrapping && t.tally.CommittedEnd < 0 {
 		return true // a master that has started without a group stays empty until it has one
 	}
-	oldest, pending := t.tally.Oldest()
-	return pending && now-oldest > int64(t.settings.Timeout) && !t.Busy(now)
+	return t.lacksProgress(now) && !t.Busy(now)
 }
 
 // needsProbe reports whether a master has to give its members something to acknowledge.

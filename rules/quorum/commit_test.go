@@ -376,7 +376,7 @@ func TestCommitOfAWriteAllocatesNothing(t *testing.T) {
 	allocations := testing.AllocsPerRun(100, func() {
 		c.change()
 		w := c.replyWait(1, c.generation(), true)
-		c.tracker.Acknowledged(member, c.epoch, c.end)
+		c.tracker.Acknowledged(c.nowNs(), member, c.epoch, c.end)
 		m := c.tracker.Watermark()
 		if ok, _ := w.Releasable(&m); !ok {
 			t.Fatal("an acknowledged write is held")

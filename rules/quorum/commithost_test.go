@@ -99,9 +99,9 @@ func (h *trackerHost) mark() { h.tracker.Mark(h.nowNs(), h.position, h.end) }
 
 func (h *trackerHost) synced() {
 	if h.flaw == ignoresOwnDisk {
-		h.tracker.Synced(math.MaxInt64)
+		h.tracker.Synced(h.nowNs(), math.MaxInt64)
 	} else {
-		h.tracker.Synced(h.onDisk)
+		h.tracker.Synced(h.nowNs(), h.onDisk)
 	}
 }
 
@@ -148,7 +148,7 @@ func (h *trackerHost) acknowledge(member string, epoch uint64, offset int64) {
 	if h.flaw == marksLate {
 		h.mark()
 	}
-	changed, wanted := h.tracker.Acknowledged([]byte(member), epoch, offset)
+	changed, wanted := h.tracker.Acknowledged(h.nowNs(), []byte(member), epoch, offset)
 	if changed {
 		h.release()
 	}
@@ -228,7 +228,7 @@ func (h *trackerHost) release() {
 			m.Generation = o.wait.Generation
 		}
 		ok, aborted := o.wait.Releasable(&m)
-		timedOut := o.wait.TimedOut(h.nowNs()-hostTimeoutMs*int64(time.Millisecond)) && !h.tracker.Busy(h.nowNs()) && h.flaw != neverGivesUp
+		timedOut := o.wait.TimedOut(h.tracker.ExpiredBefore(h.nowNs())) && h.flaw != neverGivesUp
 		switch {
 		case ok:
 			o.result = "sent"

@@ -34,11 +34,12 @@ type commitWorld struct {
 	data    []*dataChange
 	doubts  int // how often a term has ended or the data were replaced
 
-	epoch     uint64
-	k         int
-	termStart int64
-	members   [3]ackingMember
-	oldClient uint64 // a client that connected while the server was the master; 0: none
+	epoch      uint64
+	k          int
+	termStart  int64
+	members    [3]ackingMember
+	progressAt int64  // last time in nanoseconds at which a member or the disk has reported more of the stream
+	oldClient  uint64 // a client that connected while the server was the master; 0: none
 
 	traffic    int  // 0: none; 1: reads; 2: everything
 	masterDown bool // the master of this replica commits nothing
@@ -69,8 +70,8 @@ func simulateCommits(t *testing.T, number uint64, flaw hostFlaw) string {
 // run is what happens all the time.
 func (w *commitWorld) run() {
 	w.after(1+w.upTo(40), w.run)
-	if len(w.held) > 0 && w.nowNs()-w.held[0].wait.Since > (hostTimeoutMs+hostTickMs)*int64(time.Millisecond) {
-		w.fail("Q5: output waits for longer than the timeout")
+	if len(w.held) > 0 && w.nowNs()-max(w.held[0].wait.Since, w.progressAt) > (hostTimeoutMs+hostTickMs)*int64(time.Millisecond) {
+		w.fail("Q5: output waits for longer than the timeout without any progress")
 	}
 	w.replicate()
 	if w.mode == Replica && w.oneIn(3) {
@@ -184,7 +185,9 @@ func (w *commitWorld) replicate() {
 	epoch, end := w.epoch, w.end
 	if w.onDisk < end {
 		w.after(w.delay(), func() {
-			w.onDisk = max(w.onDisk, end)
+			if end > w.onDisk {
+				w.onDisk, w.progressAt = end, w.nowNs()
+			}
 			w.account()
 			w.synced()
 			w.release()
@@ -199,6 +202,9 @@ func (w *commitWorld) replicate() {
 		grantedAt := w.now + w.delay()
 		w.after(grantedAt-w.now+w.delay(), func() {
 			if epoch == w.epoch {
+				if end > m.acked {
+					w.progressAt = w.nowNs()
+				}
 				m.acked, m.grantedAt = max(m.acked, end), max(m.grantedAt, grantedAt)
 				w.account()
 			}

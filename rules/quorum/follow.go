@@ -50,7 +50,7 @@ type lag struct {
 	since        int64
 }
 
-// stagnates reports whether the server has acknowledged nothing of its lag, and no slow command is the cause.
+// stagnates reports whether the server has acknowledged nothing of its lag, and no slow or large command is the cause.
 func (d lag) stagnates(v *View) bool {
 	return v.Acknowledged == d.acknowledged && v.Acknowledged < d.end && !v.Executing
 }

@@ -64,7 +64,7 @@ func (s *server) withholds() bool {
 // resumeAcks is called when withholds may have changed.
 func (s *server) resumeAcks() {
 	s.confirm()
-	s.tracker.Synced(s.onDisk())
+	s.tracker.Synced(s.clockNs(), s.onDisk())
 	s.release()
 }
 

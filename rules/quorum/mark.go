@@ -24,28 +24,29 @@ const (
 	keepUpMs = 500  // a marked member that lags by less rejoins
 )
 
-// Acks is what a master with a witness sees of its CommitTracker.
+// Acks is what a master sees of its CommitTracker. Without a witness only Advances is set.
 type Acks struct {
-	OnDisk  int64          // the last argument of Synced
-	Members map[string]Ack // by ID
+	Advances bool           // enough members for a commit have made progress within silenceMs
+	OnDisk   int64          // the last argument of Synced
+	Members  map[string]Ack // by ID
 }
 
 // Ack is how far a member has acknowledged the stream.
 type Ack struct {
 	Offset int64 // -1: not at all
-	OwedMs int64 // for how long a commit has waited for it, without the time of the master's own slow commands
+	OwedMs int64 // for how long a commit has waited for it without its progress, and without the time of the master's own slow commands
 }
 
 // Acks returns View.Acks.
 func (t *CommitTracker) Acks(now int64) Acks {
+	acks := Acks{Advances: t.AdvancedSince(now, now-int64(silenceMs*time.Millisecond))}
 	if t.tally == nil || len(t.rule.Watched) == 0 {
-		return Acks{}
+		return acks
 	}
-	acks := Acks{OnDisk: t.tally.own, Members: make(map[string]Ack)}
+	acks.OnDisk, acks.Members = t.tally.own, make(map[string]Ack)
 	for _, id := range t.rule.Watched {
-		offset := t.tally.Had(id)
-		since := max(t.tally.behindSince(now, offset), t.busy.stalledAt)
-		acks.Members[id] = Ack{offset, time.Duration(now - since).Milliseconds()}
+		since := max(t.tally.idleSince(now, id), t.busy.stalledAt)
+		acks.Members[id] = Ack{t.tally.Had(id), time.Duration(now - since).Milliseconds()}
 	}
 	return acks
 }

@@ -28,7 +28,7 @@ type Status struct {
 	Resigned          bool      // the master has restarted, and waits for another member to take its place
 	CatchingUp        string    // on a master that commits alone: ID of the marked member if only its lag keeps it from rejoining
 	Joining           int       // on a master: servers that poll it and are no members yet
-	QuorumLost        bool      // on a master: too few members have polled it for a while, although the group has enough
+	QuorumLost        bool      // on a master: too few members have polled it or made progress for a while, although the group has enough
 	Trouble           string    // why the server can confirm nothing, or does not count; "" if all is well
 	FailoverReadiness FailoverReadiness
 	Intact            bool // the group file says that the member is intact
@@ -68,7 +68,8 @@ func (m *Machine) Status() Status {
 	case !m.on():
 		// Without the setting there is nothing more to report.
 	case l != nil:
-		st.Settled, st.Established, st.QuorumLost = l.settled, l.established, m.isQuorumLost()
+		st.Settled, st.Established = l.settled, l.established
+		st.QuorumLost = m.isQuorumLost() && !m.view.Acks.Advances // on a slow link the polls may wait behind the stream
 		st.CatchingUp = m.catchingUp()
 		m.describeMembers(&st)
 		if m.isClaimed() {

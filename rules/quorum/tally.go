@@ -25,16 +25,24 @@ type mark struct {
 	at       int64
 }
 
+// memberTally is what a master has heard from one member.
+type memberTally struct {
+	acknowledged int64
+	received     int64 // offset up to which its reports have counted as progress (progress.go)
+	advancedAt   int64 // time of its last progress
+	executingAt  int64 // time at which it has last reported that it is executing
+}
+
 // Tally counts what the members have of the stream of one term. It belongs to one goroutine at a time.
 type Tally struct {
-	rule  Rule
-	have  map[string]*int64
-	marks []mark // marks that are not committed yet, the oldest first
-	last  mark   // newest mark
-	own   int64  // nothing behind this offset is committed, because the master's own disk lacks it
-	sorts []int64
+	rule    Rule
+	members map[string]*memberTally
+	marks   []mark // marks that are not committed yet, the oldest first
+	last    mark   // newest mark
+	own     int64  // nothing behind this offset is committed, because the master's own disk lacks it
+	sorts   []int64
 
-	executingAt map[string]int64 // time at which each member has last reported that it is executing
+	ownAdvancedAt int64 // time at which own has last grown
 
 	Committed    uint64 // changes up to this position are committed
 	CommittedEnd int64  // the stream is committed up to this offset; -1: not even what the master has inherited
@@ -46,8 +54,7 @@ const NoLease = math.MinInt64 / 2
 
 // NewTally returns the Tally of a term. Up to position the master has inherited its changes. Times may have any unit.
 func NewTally(r Rule, now int64, position uint64, end int64) *Tally {
-	t := &Tally{rule: r, have: make(map[string]*int64), own: math.MaxInt64, CommittedEnd: -1, LeaseFrom: NoLease}
-	t.executingAt = make(map[string]int64)
+	t := &Tally{rule: r, members: make(map[string]*memberTally), own: math.MaxInt64, CommittedEnd: -1, LeaseFrom: NoLease}
 	t.last = mark{position, end, now}
 	t.marks = append(t.marks, t.last)
 	return t
@@ -61,7 +68,10 @@ func (t *Tally) SetLists(lists []List) {
 
 // SetOwn says up to which offset the master's own disk has the stream, if that counts. After a power failure the AOF of the master
 // is taken for the newest one, so it must have all that was shown.
-func (t *Tally) SetOwn(offset int64) {
+func (t *Tally) SetOwn(now, offset int64) {
+	if offset > t.own {
+		t.ownAdvancedAt = now
+	}
 	t.own = offset
 	t.count()
 }
@@ -90,23 +100,23 @@ func (t *Tally) Mark(now int64, position uint64, end int64) {
 }
 
 // Have notes that a server has the stream up to an offset.
-func (t *Tally) Have(id []byte, offset int64) {
-	have := t.have[string(id)]
-	switch {
-	case have == nil && len(t.have) < marksMax:
-		have = new(int64)
-		t.have[string(id)] = have
-	case have == nil || offset <= *have:
+func (t *Tally) Have(now int64, id []byte, offset int64) {
+	offset = min(offset, t.last.end)
+	switch m := t.members[string(id)]; {
+	case m == nil && len(t.members) < marksMax:
+		t.members[string(id)] = &memberTally{acknowledged: offset, received: offset}
+	case m == nil || offset <= m.acknowledged:
 		return
+	default:
+		m.acknowledged, m.received, m.advancedAt = offset, max(m.received, offset), now
 	}
-	*have = min(offset, t.last.end)
 	t.count()
 }
 
 // Had returns how much of the stream a server has confirmed, -1 if it has not.
 func (t *Tally) Had(id string) int64 {
-	if have := t.have[id]; have != nil {
-		return *have
+	if m := t.members[id]; m != nil {
+		return m.acknowledged
 	}
 	return -1
 }

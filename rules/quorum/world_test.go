@@ -621,7 +621,7 @@ func (s *server) confirm() {
 		s.hangUp()
 	}
 	s.w.send(s, l.from, s.w.delay(), func() {
-		if changed, _ := l.from.tracker.Acknowledged([]byte(c.ID), c.Epoch, end); changed {
+		if changed, _ := l.from.tracker.Acknowledged(l.from.clockNs(), []byte(c.ID), c.Epoch, end); changed {
 			l.from.release()
 		}
 	})

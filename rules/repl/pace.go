@@ -21,7 +21,7 @@ import (
 //	P2  A replica without progress for stallMs paces nobody. Until then its last rate counts, so its death does not stall steady writers.
 //	P3  Without a target nothing waits, and nothing is added to the stream.
 //
-// With min-sync-replicas the commits pace the writers, and the target does not apply. The exception is a master with a witness that
+// With min-sync-replicas the commits pace the writers (rules/quorum/progress.go), and the target does not apply. The exception is a master with a witness that
 // commits alone: while its replica catches up (AwaitRejoin), that replica paces the writers with a window of its own.
 
 const (

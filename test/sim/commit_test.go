@@ -142,7 +142,7 @@ func (g *group) hasLease() bool {
 func (g *group) streamGrew() {
 	g.tracker.Mark(g.nowNs(), g.position, g.n.end())
 	if g.tracker.Alone() {
-		g.tracker.Synced(math.MaxInt64)
+		g.tracker.Synced(g.nowNs(), math.MaxInt64)
 	}
 	g.acknowledge()
 }
@@ -167,6 +167,6 @@ func (g *group) acknowledge() {
 func (g *group) have(args []string) {
 	offset, _ := strconv.ParseInt(args[2], 10, 64)
 	epoch, _ := strconv.ParseUint(args[4], 10, 64)
-	g.tracker.Acknowledged([]byte(args[3]), epoch, offset)
+	g.tracker.Acknowledged(g.nowNs(), []byte(args[3]), epoch, offset)
 	g.release()
 }
