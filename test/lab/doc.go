@@ -13,6 +13,7 @@
 //	checks_test.go     how a row is checked
 //	load_test.go       slow links, a client that saturates them, and the checks for that
 //	operations_test.go the sweep of tools
+//	parity_test.go     the same programs (applications_test.go) with and without min-sync-replicas
 //	uncommitted_test.go   histories of reads at a master whose last writes are lost
 //	operator_test.go, layout_test.go, ledger_test.go   helpers of the remaining tests
 //	lab.go, host.go, service.go, disk.go, network/   the fixture
