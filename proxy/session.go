@@ -235,6 +235,26 @@ func (s *session) say(line string) { s.Answer(wire.Line(line)) }
 // writer returns a writer of replies in the client's protocol.
 func (s *session) writer() *resp.Writer { return &resp.Writer{Proto: s.kind.Proto} }
 
+// A message is shared by at least shareOwnersMin clients, as long as less output than this waits for each. A further one has that
+// output written at once, so the proxy reads messages no faster than it writes them.
+const (
+	shareOwnersMin = 32
+	shareBytesMax  = 64 << 10
+	shareChunksMax = 128
+)
+
+// share is push for a message that never changes, and goes to owners clients. They share its memory, and each gets it in one write with
+// its other messages (netloop.Conn.Share).
+func (s *session) share(message []byte, owners int) {
+	direct := s.job == nil && s.spool == nil && s.Idle()
+	if owners < shareOwnersMin || !direct || s.conn.PendingOut() >= shareBytesMax || s.conn.PendingChunks() >= shareChunksMax {
+		s.push(message)
+		return
+	}
+	s.Sent += uint64(len(message))
+	s.conn.Share(message, owners)
+}
+
 // push sends a message. It does not overtake the reply to a request that came before it: the message may say that this reply is
 // out of date.
 func (s *session) push(message []byte) {

@@ -302,17 +302,23 @@ func (c *channels) shardChannelsMoved(e *backend.Subscriber) {
 	c.loopPool.loop.timers.Soon(&c.resync, pauseMax)
 }
 
-// deliver sends a message to the clients of a topic. It changes the message's first byte.
+// deliver sends a message to the clients of a topic. The message belongs to them from now on.
 func (c *channels) deliver(t topic, message []byte) {
-	for s := range c.listeners[t] {
+	listeners := c.listeners[t]
+	var push []byte // the message as RESP3 has it
+	message[0] = '*'
+	for s := range listeners {
 		if s.revokedAtNode() {
 			continue
 		}
-		message[0] = '*'
+		b := message
 		if s.kind.Proto == 3 {
-			message[0] = '>'
+			if push == nil {
+				push = append([]byte{'>'}, message[1:]...)
+			}
+			b = push
 		}
-		s.push(message)
+		s.share(b, len(listeners))
 	}
 }
 
