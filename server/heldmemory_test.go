@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"io"
 	"strconv"
 	"strings"
 	"testing"
@@ -62,6 +63,14 @@ func (g *heldGroup) subscribers(count int) (list []*servertest.Conn) {
 	return list
 }
 
+// subscribePatterns makes a client that gets count copies of each message. The replication stream, which has a bound too, gets only one.
+func (g *heldGroup) subscribePatterns(count int) {
+	c := g.Dial()
+	for i := range count {
+		subscribe(g.t, c, "PSUBSCRIBE", strings.Repeat("*", i+1))
+	}
+}
+
 func wantMessage(t *testing.T, c *servertest.Conn, message string) {
 	t.Helper()
 	if v := c.Read(); len(v.Elems) != 3 || string(v.Elems[2].Str) != message {
@@ -80,12 +89,12 @@ func variedText(size int) string {
 
 func TestHeldMessagesEvictNothing(t *testing.T) {
 	t.Parallel()
-	g := startHeldGroup(t, "maxmemory-policy allkeys-lru", "maxmemory-clients 4mb", "client-output-buffer-limit pubsub 1mb 0 0")
+	g := startHeldGroup(t, "maxmemory-policy allkeys-lru", "maxmemory-clients 3mb", "client-output-buffer-limit pubsub 1mb 0 0")
 	readers, publisher, message := g.subscribers(8), g.Dial(), variedText(200_000)
 	g.admin.Want("+OK", "CONFIG", "SET", "maxmemory", strconv.Itoa(g.number("used_memory")+16<<20))
 	g.admin.Want("+OK", "CONFIG", "SET", "repl-backlog-size", "1mb")
 	g.stopCommits("SET", "k", "v")
-	const count = 40
+	const count = 20
 	from := g.Server.SentReplies()
 	for range count {
 		publisher.Send("PUBLISH", "news", message)
@@ -127,13 +136,10 @@ func TestSubscriberThatNeverReadsIsClosedAlthoughItsMessagesWereHeld(t *testing.
 func TestHeldMessagesHaveAShareOfTheMemory(t *testing.T) {
 	t.Parallel()
 	g := startHeldGroup(t, "maxmemory-clients 1gb")
-	g.subscribers(1)
-	publisher, message := g.Dial(), variedText(1<<20)
+	g.subscribePatterns(24)
 	g.stopCommits("SET", "k", "v")
 	g.Server.SetAvailable(16 << 20)
-	for range 24 {
-		publisher.Send("PUBLISH", "news", message)
-	}
+	g.Dial().Send("PUBLISH", "news", variedText(1<<20))
 	awaitInfo(t, g.admin, "evicted_clients", "1")
 }
 
@@ -185,4 +191,42 @@ func TestReplyInPartsIsRefusedOnceAndFreesItsKey(t *testing.T) {
 	}
 	reader.WantClosed()
 	await(t, func() bool { return !g.Server.LongUnderWay() })
+}
+
+func TestNoErrorIsPutInsideAReplyInParts(t *testing.T) {
+	t.Parallel()
+	g, value := startHeldGroup(t, "min-sync-lease 0"), variedText(24<<20) // without a lease, each part waits for the replica
+	g.admin.Want("+OK", "SET", "page", value)
+	reader := g.Dial()
+	reader.Send("GET", "page")
+	if _, err := io.ReadFull(reader.Conn, make([]byte, len("$25165824\r\n"))); err != nil {
+		t.Fatal(err)
+	}
+	g.stopCommits("SET", "k", "v")
+	g.admin.Want("+OK", "CONFIG", "SET", "min-sync-timeout", "100")
+	have, err := io.ReadAll(reader.Conn)
+	if err != nil || !strings.HasPrefix(value, string(have)) {
+		t.Errorf("%v after %d bytes that end with %q", err, len(have), have[max(len(have)-120, 0):])
+	}
+}
+
+// The reply to PUBLISH usually waits for nothing, so nothing else would slow its client down.
+func TestPublisherWaitsWhileMuchIsHeld(t *testing.T) {
+	t.Parallel()
+	const patterns, count = 33, 3
+	g := startHeldGroup(t)
+	g.subscribePatterns(patterns)
+	publisher, message := g.Dial(), variedText(1<<20)
+	g.stopCommits("SET", "k", "v")
+	from := g.Server.SentReplies()
+	for i := 1; i <= count; i++ {
+		publisher.Send("PUBLISH", "news", message)
+		g.awaitOutput(from, i*patterns*len(message))
+	}
+	for range count - 1 {
+		publisher.Read()
+	}
+	wantNothing(t, publisher)
+	g.disk.goOn()
+	wantInteger(t, publisher, patterns)
 }
