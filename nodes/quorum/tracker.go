@@ -11,13 +11,6 @@ import (
 	rules "kvorum/rules/quorum"
 )
 
-// A master that is replaced lets its last replies be committed, so that a planned change fails no request. It waits until its members have
-// made no progress for drainIdleMax. drainWaitMax is less than a candidate waits for its promise.
-const (
-	drainIdleMax = 200 * time.Millisecond
-	drainWaitMax = 2 * time.Second
-)
-
 // sharedTracker shares a rules.CommitTracker between goroutines, gives it the state of the server, and publishes what it decides to the frontend
 // and the engine. It decides nothing itself.
 type sharedTracker struct {
@@ -76,9 +69,7 @@ func (t *sharedTracker) serve(r rules.Rule) {
 		t.publishQuorumState()
 		t.trackerMu.Unlock()
 		t.g.Engine.Exclusive(func() {})
-		t.await(drainIdleMax, false, func(since, now int64) bool {
-			return now-since < int64(drainWaitMax) && t.tracker.AdvancedSince(now, now-int64(drainIdleMax))
-		})
+		t.await(rules.DrainIdleMax, false, func(_, now int64) bool { return t.tracker.DrainGoesOn(now) })
 		t.g.Frontend.AwaitLoops()
 		t.lock()
 	}

@@ -144,6 +144,17 @@ func (t *CommitTracker) Drain(now int64, r Rule) bool {
 	return true
 }
 
+// A drain ends when the members have made no progress for DrainIdleMax. drainMax is less than prepareMs, for which a candidate waits.
+const (
+	DrainIdleMax = 200 * time.Millisecond
+	drainMax     = 2 * time.Second
+)
+
+// DrainGoesOn reports whether a master that drains waits any longer for its last commits.
+func (t *CommitTracker) DrainGoesOn(now int64) bool {
+	return now-t.ruleSince < int64(drainMax) && t.AdvancedSince(now, now-int64(DrainIdleMax))
+}
+
 // NeedsPosition reports whether the caller must count one more change before SetRule(r), so that the present data have a position that is
 // not committed. This holds for the data of a server that had no group, and for those that a new master inherits (Q4).
 func (t *CommitTracker) NeedsPosition(r Rule) bool {

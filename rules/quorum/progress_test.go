@@ -203,6 +203,24 @@ func TestUnansweredWriteIsNoAdvance(t *testing.T) {
 	}
 }
 
+func TestDrainLastsWhileTheMembersReceiveButNotForEver(t *testing.T) {
+	c := masterStory(t, 1)
+	expectDrain := func(want bool) {
+		t.Helper()
+		if have := c.tracker.DrainGoesOn(c.nowNs()); have != want {
+			t.Fatalf("at %d ms the drain goes on: %v", c.now, have)
+		}
+	}
+	c.writeLarge(largeBytes)
+	c.tracker.Drain(c.nowNs(), Rule{Mode: Closed})
+	c.receive(drainMax.Milliseconds()/2, "B")
+	expectDrain(true)
+	c.pass(DrainIdleMax.Milliseconds())
+	expectDrain(false)
+	c.receive(drainMax.Milliseconds()/2, "B")
+	expectDrain(false)
+}
+
 func TestWriteLimitFollowsTheCommitsAndEndsWithARefusal(t *testing.T) {
 	c := newCommitStory(t, storySettings)
 	expectLimit := func(want int64) {
@@ -230,4 +248,19 @@ func TestWriteLimitFollowsTheCommitsAndEndsWithARefusal(t *testing.T) {
 	expectLimit(acknowledged + uncommittedMax)
 	c.tracker.Drain(c.nowNs(), Rule{Mode: Closed})
 	expectLimit(NoWriteLimit)
+}
+
+func TestMasterWhosePollsWaitBehindTheStreamKeepsItsQuorum(t *testing.T) {
+	w := witnessWorld(newTimeline(t, 1, 0, 0), 0)
+	master := w.servers[0]
+	isLost := func() bool { return master.m.Status().QuorumLost }
+	w.jammed = true
+	before := w.writes
+	if w.runUntil(10*silenceMs, isLost) || w.writes == before || master.m.leading == nil {
+		t.Fatalf("%d writes, and then: %s %s", w.writes-before, master.m.Status().Trouble, w.fault)
+	}
+	w.isolate(master)
+	if !w.runUntil(2*silenceMs, isLost) {
+		t.Error("the master does not notice that the stream has stopped, too")
+	}
 }

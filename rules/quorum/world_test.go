@@ -76,6 +76,7 @@ type world struct {
 	cluster  *cluster // cluster of which the group is a shard; nil: none
 	servers  []*server
 	cut      map[[2]int]bool // directions in which nothing arrives
+	jammed   bool            // the stream fills the links, so that each request of a member times out
 	always   bool            // all servers sync their logs always
 	k        int
 	waitMs   int64       // min-sync-restart-wait
@@ -493,6 +494,9 @@ func (s *server) ask(a Ask) {
 		return
 	}
 	s.later(1500, func() { end(Answered{Reason: "timeout"}) })
+	if w.jammed {
+		return
+	}
 	life := s.life
 	w.send(s, to, w.delay(), func() {
 		w.count++
