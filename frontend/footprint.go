@@ -17,6 +17,8 @@ import (
 //
 // COMPAT: unsent-replies: replies evict no keys. A burst of readers is over in a moment, but the cache would stay empty.
 //
+// The input of a writer that waits for lagging replicas (pace.go) counts as held, too. Such a client is not read any further.
+//
 // Held output would be in the sockets if it were not held, so no client and no key pays for it. Bounds: a client with held replies
 // is not served. Above heldHigh, that also goes for publishers. Above ClientMemory.Share, even with maxmemory-clients, clients whose held
 // output grows are closed (boundHeld).
@@ -43,7 +45,8 @@ type footprints struct{ base, replies, blocks, held atomic.Int64 }
 // footprint returns the memory that a client takes now. On its loop.
 func (cl *Client) footprint() (p footprint) {
 	own, blocks := cl.Conn.OutputBytes()
-	p.base = int64(conncmd.ClientBytes + cl.Conn.BufferBytes() - own - blocks + cl.Session.Bytes())
+	output := own + blocks
+	p.base = int64(conncmd.ClientBytes + cl.Conn.BufferBytes() - output + cl.Session.Bytes())
 	if cl.local != nil {
 		queued, _ := cl.local.Queued()
 		p.base += int64(queued)
@@ -57,6 +60,11 @@ func (cl *Client) footprint() (p footprint) {
 	}
 	for h := &cl.held; h != nil && h.size > 0; h = h.more().next {
 		held += len(h.replies) + h.more().rest.OwnBytes()
+	}
+	if cl.Flags&command.Paced != 0 { // without the wait, the input would be in the replication stream
+		input := cl.Conn.BufferBytes() - output
+		p.base -= int64(input)
+		held += input
 	}
 	p.replies, p.blocks, p.held = int64(own), toKiB(blocks), toKiB(held)
 	if p.replies > 0 && (cl.subscribed() || cl.Flags&command.Monitor != 0) {

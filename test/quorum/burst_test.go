@@ -100,6 +100,18 @@ func TestReadAtAReplicaWaitsForASlowerOne(t *testing.T) {
 	reader.want(strconv.Itoa(16 * mb))
 }
 
+// awaitRunOrWaiting waits until a number of requests of a command have been executed or wait, and returns how many wait.
+func (m *member) awaitRunOrWaiting(name string, requests int) (waiting int) {
+	m.t.Helper()
+	wait.For(m.t, "each request has run, or waits", func() bool {
+		info, calls := client.ParseInfo(m.ask("INFO clients commandstats")), 0
+		_, _ = fmt.Sscanf(info["cmdstat_"+name], "calls=%d", &calls) // there may be none so far
+		waiting, _ = strconv.Atoi(info["blocked_clients"])
+		return calls+waiting == requests
+	}, m.explain)
+	return waiting
+}
+
 // startBurst has clients send a request that adds a megabyte to the stream, while the replica is paused. It returns when each has been
 // executed or waits, and checks by how much the stream exceeds the bound.
 func startBurst(t *testing.T, name, request string, excessMax int) (m, replica *member, writers []conn, waiting int) {
@@ -110,12 +122,7 @@ func startBurst(t *testing.T, name, request string, excessMax int) (m, replica *
 	for range clients {
 		writers = append(writers, m.send(request))
 	}
-	wait.For(t, "each write has run, or waits", func() bool {
-		info, calls := client.ParseInfo(m.ask("INFO clients commandstats")), 0
-		_, _ = fmt.Sscanf(info["cmdstat_"+name], "calls=%d", &calls) // none so far
-		waiting, _ = strconv.Atoi(info["blocked_clients"])
-		return calls+waiting == clients
-	}, m.explain)
+	waiting = m.awaitRunOrWaiting(name, clients)
 
 	info := m.info()
 	end, _ := strconv.Atoi(info["master_repl_offset"])
@@ -163,4 +170,29 @@ func TestWaitingWritersAreRefusedWhenProgressStops(t *testing.T) {
 		t.Errorf("%d of %d writers have waited, and the replies are %v", waiting, len(writers), codes)
 	}
 	m.must(replica.Resume())
+}
+
+// Without the setting the requests would be in the stream by now, for which no key is evicted either.
+func TestWaitingWritersEvictNothing(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{mb / 2, 2 * mb} { // buffers on Go's heap, and outside of it
+		t.Run(strconv.Itoa(size), func(t *testing.T) {
+			g := startGroup(t, 2, "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-random")
+			m, replica := g[0], g[1]
+			m.want("SET kept 1", "OK")
+			m.must(replica.Pause())
+			var writers []conn
+			for len(writers) < 128*mb/size {
+				writers = append(writers, m.send("SET key "+strings.Repeat("x", size)))
+				m.awaitRunOrWaiting("set", 1+len(writers))
+			}
+			m.must(replica.Resume())
+			for _, w := range writers {
+				w.want("OK")
+			}
+			if evicted := client.ParseInfo(m.ask("INFO stats"))["evicted_keys"]; evicted != "0" {
+				t.Errorf("%s keys are evicted", evicted)
+			}
+		})
+	}
 }
