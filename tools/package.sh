@@ -23,7 +23,7 @@ mkdir -p "$dist"
 # Documents go where each system looks for them.
 documents() {
 	install -d "$1"
-	cp -r README.md README.zh-CN.md COMPAT.md ARCHITECTURE.md CONTRIBUTING.md LICENSE kvorum.conf sentinel.conf docs "$1"
+	cp -r README.md README.zh-CN.md CHANGELOG.md COMPAT.md ARCHITECTURE.md CONTRIBUTING.md LICENSE kvorum.conf sentinel.conf docs "$1"
 	cp --parents contrib/prometheus/alerts.yml contrib/grafana/kvorum.json contrib/chart/values.yaml contrib/vip/* \
 		test/suite/skip.txt test/sim/testdata/*.txt "$1" # the manual links to them
 }

@@ -20,6 +20,7 @@
 //	lead.go         the master begins its term, and changes the list of members
 //	tally.go        the master counts what the members have
 //	commit.go       what is committed
+//	progress.go     when a commit has taken too long, and when writers wait
 //	release.go      when a held reply may leave
 //
 //	start.go        what a start concludes
