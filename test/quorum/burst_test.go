@@ -88,6 +88,7 @@ func TestReadAtAReplicaWaitsForASlowerOne(t *testing.T) {
 	wait.For(t, "a write needs both replicas", func() bool { return strings.Contains(m.Log(), "a write needs 2 of them") }, m.explain)
 
 	slow.Store(true)
+	m.want("CONFIG SET min-sync-timeout 4000", "OK")
 	fast.want("CONFIG SET min-sync-timeout 4000", "OK")
 	writer := m.send("SET large " + strings.Repeat("x", 16*mb))
 	fast.awaitCalls("set", "1")
@@ -96,8 +97,8 @@ func TestReadAtAReplicaWaitsForASlowerOne(t *testing.T) {
 	waited, _ := strconv.Atoi(m.info()["sync_waiting_ms"])
 	m.awaitUncommittedFor(waited + 6000)
 	slow.Store(false)
-	writer.want("OK")
 	reader.want(strconv.Itoa(16 * mb))
+	writer.want("OK")
 }
 
 // awaitRunOrWaiting waits until a number of requests of a command have been executed or wait, and returns how many wait.
