@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -32,6 +33,7 @@ const kB, mB = 1000, 1000_000
 // cache leaves room for about 10,000 entries.
 var cache = []string{"maxmemory 16mb", "maxmemory-policy allkeys-lru", "repl-backlog-size 1mb"}
 
+// No workload leaves an asynchronous replica five seconds behind, after which a planned failover would lose writes.
 var workloads = []workload{
 	{"burst", mB, nil, 0, burst(30, 2, 80*kB)},
 	{"flood", 30 * mB, nil, 0, burst(120, 1, 900*kB)}, // more than may be uncommitted at a time
@@ -171,11 +173,12 @@ func (e *experiment) startBystanders() {
 	}
 }
 
-// application is a client that finds the master, and reports what it has suffered.
+// application is a client that finds the master, follows it through failovers, and reports what it has suffered.
 type application struct {
 	*writer // only for its connection
 	e       *experiment
 	rand    *rand.Rand
+	phase   int32 // of the experiment, when it last connected
 }
 
 // vary returns a number between three and five quarters of a mean.
@@ -202,17 +205,22 @@ func (a *application) wantOfAll(want string, requests ...[]string) {
 	}
 }
 
-// do returns the last reply to a pipeline.
+// do returns the last reply to a pipeline. It repeats the pipeline only after a redirection.
 func (a *application) do(requests ...[]string) (reply resp.Value, ok bool) {
-	reply, err := a.try(requests)
-	if err != nil {
-		a.fail(requests[0][0], err)
+	for {
+		reply, err := a.try(requests)
+		if err == nil {
+			return reply, true
+		}
+		if !a.fail(requests[0][0], err) || a.e.ctx.Err() != nil {
+			return reply, false
+		}
 	}
-	return reply, err == nil
 }
 
 func (a *application) try(requests [][]string) (reply resp.Value, err error) {
 	if a.conn == nil {
+		a.phase = a.e.phase.Load()
 		if err := a.connect(); err != nil {
 			return reply, err
 		}
@@ -239,17 +247,19 @@ func (a *application) read() (resp.Value, error) {
 	return reply, err
 }
 
-// fail reports an error. The next request gets a new connection.
-func (a *application) fail(command string, err error) {
-	kind := "disconnects"
+// fail reports an error, unless a planned failover has sent the client to the new master with it. The next request gets a new connection.
+func (a *application) fail(command string, err error) (isRedirection bool) {
+	kind := disconnects
 	if client.IsReply(err) {
 		kind, _, _ = strings.Cut(err.Error(), " ")
 	}
-	if a.e.ctx.Err() == nil {
+	isRedirection = slices.Contains(a.e.route.redirections, kind) && !a.e.isCalmSince(a.phase)
+	if !isRedirection && a.e.ctx.Err() == nil {
 		a.e.suffer(kind, "%s at %s: %v", command, a.address, err)
 	}
 	a.disconnect()
 	time.Sleep(writeEvery)
+	return isRedirection
 }
 
 // mailbox is a channel or a queue. Its messages begin with their number.
@@ -304,10 +314,14 @@ func (e *experiment) newQueue(name string, workers int) *mailbox {
 	return m
 }
 
+// publish sends a message. Subscribers may miss it during a failover, since they have to subscribe again.
 func (a *application) publish(m *mailbox, size int) {
+	phase := a.e.phase.Load()
 	number := m.next()
 	a.do([]string{"PUBLISH", m.key, fmt.Sprint(number, " ", a.value(size))})
-	m.expect(number)
+	if a.e.isCalmSince(phase) {
+		m.expect(number)
+	}
 }
 
 func (a *application) push(m *mailbox, size int) {

@@ -26,31 +26,38 @@ import (
 type route struct {
 	name, args string
 	client     clientKind
+	// redirections are how a planned failover sends clients to the new master, also without the setting. How many clients it meets is a
+	// matter of timing, so these are not counted.
+	redirections []string
 }
 
+const disconnects = "disconnects"
+
 var routes = []route{
-	{"sentinel", "sentinel", clientKind{}},
-	{"proxy", "sentinel", clientKind{proxy: func(*trial) string { return appProxyAddress }}},
-	{"cluster", "cluster", clientKind{}},
+	{"sentinel", "sentinel", clientKind{}, []string{"READONLY", "UNBLOCKED", disconnects}},
+	{"proxy", "sentinel", clientKind{proxy: func(*trial) string { return appProxyAddress }}, nil},
+	{"cluster", "cluster", clientKind{}, []string{"MOVED"}},
 }
 
 // heldBytesMax is room for what waits for its commit: a copy of the largest reply in each event loop, or the jobs of all workers.
 const heldBytesMax = 8 * mB
 
 // paritySample has the rows that always run.
-var paritySample = []string{"sentinel/large value"}
+var paritySample = []string{"sentinel/large value/steady", "proxy/scripts/failovers"}
 
 func TestSyncHarmsNoApplication(t *testing.T) {
 	sampled := 0
 	for _, r := range routes {
 		for _, w := range workloads {
-			name := r.name + "/" + w.name
-			if slices.Contains(paritySample, name) {
-				sampled++
-			} else if !isChosen(name) {
-				continue
+			for i, course := range []string{"steady", "failovers"} {
+				name := r.name + "/" + w.name + "/" + course
+				if slices.Contains(paritySample, name) {
+					sampled++
+				} else if !isChosen(name) {
+					continue
+				}
+				t.Run(name, func(t *testing.T) { compareModes(t, r, w, 2*i) })
 			}
-			t.Run(name, func(t *testing.T) { compareModes(t, r, w) })
 		}
 	}
 	if sampled != len(paritySample) {
@@ -58,16 +65,16 @@ func TestSyncHarmsNoApplication(t *testing.T) {
 	}
 }
 
-func compareModes(t *testing.T, r route, w workload) {
+func compareModes(t *testing.T, r route, w workload, failovers int) {
 	var without *experiment
 	Run(t, func(l *Lab) {
-		without = runExperiment(l, r, w, "")
+		without = runExperiment(l, r, w, failovers, "")
 		if len(without.harms) > 0 {
 			l.Errorf("even without the setting: %v", without.harms)
 		}
 	})
 	Run(t, func(l *Lab) {
-		with := runExperiment(l, r, w, " --sync")
+		with := runExperiment(l, r, w, failovers, " --sync")
 		if len(with.harms) > 0 {
 			l.Errorf("with the setting: %v", with.harms)
 		}
@@ -94,7 +101,8 @@ type experiment struct {
 	listeners  sync.WaitGroup // those that end with ctx
 	isOver     atomic.Bool
 	ctx        context.Context
-	seeds      *rand.Rand // of the clients, which are the same in both runs
+	phase      atomic.Int32 // grows when a planned failover begins, and when all clients have had time to follow it
+	seeds      *rand.Rand   // of the clients, which are the same in both runs
 	mailboxes  []*mailbox
 
 	mu        sync.Mutex
@@ -103,7 +111,7 @@ type experiment struct {
 	peakBytes int64
 }
 
-func runExperiment(l *Lab, r route, w workload, flags string) *experiment {
+func runExperiment(l *Lab, r route, w workload, failovers int, flags string) *experiment {
 	e := &experiment{trial: &trial{Lab: l}, route: r, seeds: rand.New(rand.NewPCG(l.Rand.Uint64(), 0)), harms: map[string]int{}}
 	e.deployment.args = r.args + " --no-tls" + flags
 	e.prepare(w)
@@ -129,7 +137,10 @@ func runExperiment(l *Lab, r route, w workload, flags string) *experiment {
 	e.startBystanders()
 	l.Note("BEGIN: %s", w.name)
 	w.start(e)
-	time.Sleep(time.Second)
+	time.Sleep(500*ms + time.Duration(e.seeds.Int64N(int64(time.Second))))
+	for range failovers {
+		e.failOver()
+	}
 	e.programs.Wait()
 	e.isOver.Store(true)
 	e.bystanders.Wait()
@@ -141,8 +152,8 @@ func runExperiment(l *Lab, r route, w workload, flags string) *experiment {
 	for _, m := range e.mailboxes {
 		e.checkDelivery(m)
 	}
-	if len(e.failovers) > 0 {
-		e.suffer("unplanned failovers", "%d failovers", len(e.failovers))
+	if len(e.failovers) != failovers {
+		e.suffer("unplanned failovers", "%d failovers instead of %d", len(e.failovers), failovers)
 	}
 	for _, s := range e.members {
 		e.evicted += e.infoField(s, "stats", "evicted_keys")
@@ -185,6 +196,35 @@ func (e *experiment) suffer(kind, format string, args ...any) {
 	if e.harms[kind] <= 5 {
 		e.timeline.note("HARM", format, args...)
 	}
+}
+
+// isCalmSince reports whether no planned failover has been under way since the experiment was in a phase.
+func (e *experiment) isCalmSince(phase int32) bool { return phase%2 == 0 && e.phase.Load() == phase }
+
+// failOver makes a planned failover. Like an operator, it asks again if that is given up because the replicas are far behind.
+func (e *experiment) failOver() {
+	e.phase.Add(1)
+	defer e.phase.Add(1)
+	master := filter(e.members, (*Service).IsMaster)[0]
+	replicas := filter(e.members, func(s *Service) bool { return s != master })
+	asked, request := replicas[0], []string{"CLUSTER", "FAILOVER"}
+	if !e.deployment.isCluster() {
+		asked, request = master.Host.Services(Sentinel)[0], []string{"SENTINEL", "FAILOVER", Name}
+	}
+	var askedAt time.Time
+	e.until("a replica is promoted", func() bool {
+		isPromoted := slices.ContainsFunc(replicas, (*Service).IsMaster)
+		if !isPromoted && time.Since(askedAt) > 10*time.Second {
+			_, err := asked.Call(request...)
+			e.Note("%v: %v", request, err)
+			askedAt = time.Now()
+		}
+		return isPromoted
+	})
+	e.until("all follow the new master", func() bool {
+		return !slices.ContainsFunc(e.members, func(s *Service) bool { return s.leader() == master || !s.leader().IsMaster() })
+	})
+	time.Sleep(3 * time.Second) // the Sentinels agree, and the clients follow
 }
 
 // watchMemory notes the most memory that a master of the applications' shard uses.
