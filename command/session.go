@@ -26,32 +26,33 @@ const (
 	NoTouch
 	Internal // no client: commands of the AOF, of a master's stream, of tests
 
-	Postponed     // the next request waits for the end of CLIENT PAUSE, or for pinned keys: PinWait
-	ReplyOff      // CLIENT REPLY OFF
-	ReplySkip     // CLIENT REPLY SKIP: the running request is not answered
-	ReplySkipNext // the request after the running one is not answered
-	Monitor       // gets all commands: MONITOR
-	InExec        // EXEC runs its transaction, or a script runs: nothing may block
-	InScript      // a script runs, and the running command is one that it calls
-	Blocked       // the last request waits for keys
-	Subscribed    // to channels or patterns
-	Tracking      // the client caches keys: see Session.Track
-	Caching       // CLIENT CACHING was sent for the next command
-	Pushed        // Session.Pushes is not empty
-	Replica       // the client is a replica, or has asked to become one
-	MasterLink    // the commands come from the master's stream
-	AckAsked      // the master has asked for an acknowledgement
-	Suspended     // the last request runs a script that has not ended: engine.Worker.Resume
-	AskedFor      // ASKING: the next command may use a slot that is being imported
-	OverTLS       // the connection is encrypted
-	ReadsReplica  // READONLY: the client reads from replicas
-	RecheckMemory // the running request has changed free memory or limits: Ctx.Grown, CONFIG SET, RESET
-	TakesRedirect // CLIENT CAPA redirect: a replica outside of a cluster sends the client to its master
-	ImportSource  // CLIENT IMPORT-SOURCE: in import-mode, expired keys and fields exist for the client
-	Throttled     // writes have to wait for lagging replicas; the frontend decides this before each batch
-	Paced         // the next request is Postponed because of Throttled
-	FsyncAsked    // with AckAsked: a client of the master waits for this replica's fsync
-	RemovesCopies // no client: the session deletes keys that another node of the cluster has
+	Postponed      // the next request waits for the end of CLIENT PAUSE, or for pinned keys: PinWait
+	ReplyOff       // CLIENT REPLY OFF
+	ReplySkip      // CLIENT REPLY SKIP: the running request is not answered
+	ReplySkipNext  // the request after the running one is not answered
+	Monitor        // gets all commands: MONITOR
+	InExec         // EXEC runs its transaction, or a script runs: nothing may block
+	InScript       // a script runs, and the running command is one that it calls
+	Blocked        // the last request waits for keys
+	Subscribed     // to channels or patterns
+	Tracking       // the client caches keys: see Session.Track
+	Caching        // CLIENT CACHING was sent for the next command
+	Pushed         // Session.Pushes is not empty
+	Replica        // the client is a replica, or has asked to become one
+	MasterLink     // the commands come from the master's stream
+	AckAsked       // the master has asked for an acknowledgement
+	Suspended      // the last request runs a script that has not ended: engine.Worker.Resume
+	AskedFor       // ASKING: the next command may use a slot that is being imported
+	OverTLS        // the connection is encrypted
+	ReadsReplica   // READONLY: the client reads from replicas
+	RecheckMemory  // the running request has changed free memory or limits: Ctx.Grown, CONFIG SET, RESET
+	TakesRedirect  // CLIENT CAPA redirect: a replica outside of a cluster sends the client to its master
+	ImportSource   // CLIENT IMPORT-SOURCE: in import-mode, expired keys and fields exist for the client
+	Throttled      // writes have to wait for lagging replicas; the frontend decides this before each batch
+	Paced          // the next request is Postponed because of Throttled
+	FsyncAsked     // with AckAsked: a client of the master waits for this replica's fsync
+	RemovesCopies  // no client: the session deletes keys that another node of the cluster has
+	TakesForMaster // the client connected while this member of a group, now a replica, was the master
 )
 
 // AfterRequest are the flags that a worker has to look at after a request.

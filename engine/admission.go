@@ -119,7 +119,7 @@ func (ad *admission) isOrdinary(s *command.Session, spec *command.Spec, flags co
 	if spec.Came > ad.settings.CompatibleWith {
 		stop |= older
 	}
-	return ad.unusual&stop == 0 && s.Flags&(command.Monitor|command.Replica|command.Throttled) == 0
+	return ad.unusual&stop == 0 && s.Flags&(command.Monitor|command.Replica|command.Throttled|command.TakesForMaster) == 0
 }
 
 // when returns f if they hold, and else no facts.
@@ -149,6 +149,7 @@ func (ad *admission) factsOf(s *command.Session, spec *command.Spec, flags comma
 		fromMigration.when(s.Import != nil) |
 		fromMonitor.when(s.Flags&(command.Monitor|command.Replica) != 0) |
 		fromSubscriber.when(forbiddenWhileSubscribed(s, spec)) |
+		fromFormer.when(s.Flags&command.TakesForMaster != 0 && !s.IsSentinel()) |
 		redirectable.when(ad.unusual&replica != 0 && s.Flags&command.TakesRedirect != 0 && ad.findRedirect(s, some)) |
 		isWrite.when(some&command.Write != 0) |
 		propagates.when(some&(command.Write|command.MayReplicate) != 0 || (message && ad.relaysMessages())) |

@@ -29,6 +29,7 @@ const (
 	fromMigration                           // a slot migration, whose writes are new to this node
 	fromMonitor                             // a monitor or a replica
 	fromSubscriber                          // a RESP2 subscriber, who gets an error for this command anyway
+	fromFormer                              // a client, but no Sentinel, that takes this replica for the master of its group
 	redirectable                            // a client with CLIENT CAPA redirect, and a known master should serve the command
 
 	// What it does. EXEC does what its commands do.
@@ -167,6 +168,7 @@ var admissionRules = [...]admissionRule{
 	{starting, diskStalled, sentinelPing, 0, rejectStalled},
 	{starting | scriptBegins | scriptCalls, fewReplicas, isWrite, scriptHasWrite, rejectNoReplicas},
 	{starting | unblocked | scriptCalls, readOnly, isWrite, 0, rejectReadOnly},
+	{starting | scriptCalls, replica, fromFormer | publishes, 0, rejectReadOnly}, // the new master's subscribers would miss the message
 	{starting, stale, 0, allowsStale | staleInGroup, rejectMasterDown},
 	{scriptCalls, stale, 0, allowsStale | staleInGroup, rejectCallStale},
 	{starting | rereading | scriptCalls, loading, 0, allowsLoading, rejectLoading},
@@ -205,7 +207,8 @@ func admit(state uint32, request facts, at phase) verdict {
 
 // rareFacts are those that few requests have. Without them a write runs in all states but stopWrites, and another command in all but
 // stopReads, so that a GET at a replica need not go through the table.
-const rareFacts = fromMigration | fromMonitor | redirectable | tooNew | breaksReadOnly | needsNoCluster | outOfMemory | slotsFrozen | overLagWindow
+const rareFacts = fromMigration | fromMonitor | fromFormer | redirectable | tooNew | breaksReadOnly | needsNoCluster | outOfMemory |
+	slotsFrozen | overLagWindow
 
 var stopWrites, stopReads = statesThatStop(rareFacts), statesThatStop(rareFacts | isWrite)
 

@@ -60,7 +60,8 @@ func (w *Worker) call(s *command.Session, spec *command.Spec, args [][]byte, key
 	if changed && w.recorder.on {
 		w.recorder.noteChange(spec, keys)
 	}
-	if spec.Flags&(command.Write|command.Relays) != 0 && hasActed(s, spec, changed) {
+	wrote := spec.Flags&command.Write != 0 && (changed || s.Task != nil) // a Task may still change data, here or at the target of MIGRATE
+	if wrote || spec.Flags&command.Relays != 0 {
 		s.Ran |= command.Acted
 	}
 	if w.recorder.on && w.mayBeRetry(spec) {

@@ -49,17 +49,6 @@ func (ad *admission) promisesNothing(s *command.Session, spec *command.Spec) boo
 	return !v.Replica && len(v.Importing) == 0 && !v.HasSlots()
 }
 
-// hasActed reports whether a command that has just run, and that writes or publishes, has done what its client must not repeat. changed
-// says whether it has changed data.
-func hasActed(s *command.Session, spec *command.Spec, changed bool) bool {
-	if spec.Flags&command.Relays != 0 {
-		// Outside of scripts and transactions, the reply to PUBLISH is held only with those of other requests. A proxy sends these for
-		// other clients, and never repeats the PUBLISH itself.
-		return s.Flags&command.InExec != 0
-	}
-	return changed || s.Task != nil // a Task may still change data, here or at the target of MIGRATE
-}
-
 // dataFlags returns whether a request may change data (Write) or show some (ReadOnly, Shows). flags are those of the request.
 func dataFlags(s *command.Session, spec *command.Spec, flags command.Flags) command.Flags {
 	mayWrite := spec.RunsScripts && flags&command.ReadOnly == 0

@@ -20,7 +20,10 @@ func (cl *Client) refuseHeld() {
 	if cl.Flags&(command.Subscribed|command.Monitor) == 0 {
 		count = countReplies(all)
 	}
-	if !cl.recovers() && !cl.held.more().midReply { // an error would pass for a part of that reply
+	// A subscriber of a replaced master that has asked nothing is only disconnected, as it is without the setting.
+	_, aborted := cl.state.f.commits.releasable(&w)
+	onlyListens := aborted && cl.Flags&command.Subscribed != 0 && !cl.held.awaitsReplies()
+	if !cl.recovers() && !onlyListens && !cl.held.more().midReply { // an error would pass for a part of that reply
 		cl.Conn.Send(bytes.Repeat([]byte(w.Refusal()), count))
 	}
 	cl.endWithoutHeld()

@@ -101,6 +101,10 @@ func serveOutgoing(c *netloop.Conn, in []byte) (consumed, need int) {
 // beginBatch resets what tells afterwards for what the replies to a client's requests must wait.
 func (state *loopState) beginBatch(cl *Client, logged engine.AOFMark) {
 	cl.Ran, cl.ReadKeys = 0, cl.ReadKeys[:0]
+	cl.Flags &^= command.TakesForMaster
+	if state.f.commits.predatesDemotion(cl.ID) {
+		cl.Flags |= command.TakesForMaster
+	}
 	state.direct = directReplies{logged: logged}
 	if !cl.mutedWrite {
 		cl.generation = state.f.commits.generation.Load()

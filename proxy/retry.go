@@ -139,7 +139,7 @@ func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 	why := backend.RefusalOf(refused, b.layout.settings)
 	switch {
 	case len(refused) == 0:
-	case e.message && backend.IsWithheld(refused):
+	case e.message && backend.MayHavePublished(refused):
 		return refused
 	case why == backend.Moved || why == backend.Asked || why == backend.NoScript:
 		if !j.prepareAgain(e, b.masterOf(key), refused, why, 0, b.layout) {

@@ -311,7 +311,7 @@ func (e *subrequest) resultOf(replies []byte, o *backend.Settings) (reply []byte
 
 // refusalOf returns what the reply to a subrequest's last request means.
 func (e *subrequest) refusalOf(reply []byte, o *backend.Settings) backend.Refusal {
-	if e.message && backend.IsWithheld(reply) {
+	if e.message && backend.MayHavePublished(reply) {
 		return backend.NotRefused
 	}
 	return backend.RefusalOf(reply, o)

@@ -460,7 +460,10 @@ func (r *Node) RoleChanged(isReplica bool) {
 	r.log.SetRole(role)
 	r.NoteRole()
 	if isReplica {
-		r.front.UnblockAll()
+		// A group demotes its master before the slots have a new owner. The cluster redirects the blocked clients when they have.
+		if r.eng.View() == nil || !r.group.On() {
+			r.front.UnblockAll()
+		}
 		return
 	}
 	r.group.Promoted()

@@ -37,6 +37,7 @@ type Conn struct {
 	sending     bool        // requests go to the socket: the connection is ready, and not stalled (silence.go)
 	refused     bool        // a reply of the current input has said that the server cannot serve
 	doomed      bool        // the server has withheld a reply, so it closes the connection and executes no further request
+	replaced    bool        // that reply has come from a former master, so the requests behind it have changed nothing
 	demoted     bool        // the server has said in the handshake that it is a replica, and the connection is for a master
 	turnedAway  bool        // the reply to a request was the error of a server at maxclients
 	timedOut    bool        // the connection is being closed because a reply is late
@@ -205,7 +206,7 @@ func (k *Conn) end(reply []byte) {
 	if stalled {
 		k.failStalled(reply)
 	} else {
-		k.Fail(reply, unsent)
+		k.Fail(reply, unsent || k.replaced)
 	}
 	k.wakeWaiters()
 	if k.subscriber != nil {
@@ -404,7 +405,7 @@ func (k *Conn) Refuses(reply []byte) bool {
 		p.away.servesReads = refusesOnlyWrites(reply)
 	}
 	if o.Follows && IsWithheld(reply) {
-		k.doomed = true
+		k.doomed, k.replaced = true, isFromFormerMaster(reply)
 	}
 	if o.Eject && CannotWork(reply) {
 		k.refused = true

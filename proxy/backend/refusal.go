@@ -62,6 +62,15 @@ func IsWithheld(reply []byte) bool {
 		bytes.HasPrefix(text, []byte(unconfirmed)))
 }
 
+// isFromFormerMaster reports whether a reply says that the request has reached a server that was no longer the master, and has had no
+// effect there. Without the last words, a message may have been delivered.
+func isFromFormerMaster(reply []byte) bool {
+	return bytes.HasPrefix(reply, []byte("-"+demotedSince)) && bytes.HasSuffix(reply, []byte("has had no effect.\r\n"))
+}
+
+// MayHavePublished reports whether a message may have been delivered although its reply is an error.
+func MayHavePublished(reply []byte) bool { return IsWithheld(reply) && !isFromFormerMaster(reply) }
+
 // refusesOnlyWrites reports whether a reply is the error of min-replicas-to-write, whose server goes on answering reads.
 func refusesOnlyWrites(reply []byte) bool {
 	return bytes.HasPrefix(wire.ErrorText(reply), []byte("NOREPLICAS Not enough good replicas to write"))

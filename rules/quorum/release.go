@@ -31,7 +31,7 @@ type CommitWait struct {
 	Position   uint64 // position that must be committed
 	Sequence   uint64 // sequence number of output that was made before its position was known; 0: none
 	Generation uint32 // generation in which the command began
-	Wrote      bool   // a command has changed data, or published a message from a script or transaction
+	Wrote      bool   // a command has changed data, or published a message
 	Former     bool   // the client takes this replica for the master
 }
 
@@ -87,14 +87,14 @@ func (w *CommitWait) TimedOut(before int64) bool { return w.Since != 0 && w.Sinc
 const (
 	errUnconfirmed     = "-UNCONFIRMED The request was executed, but too few replicas have confirmed it (min-sync-replicas). It may or may not last.\r\n"
 	errUncommittedRead = "-NOREPLICAS Too few replicas have confirmed the data that the request has read (min-sync-replicas).\r\n"
-	errFormer          = "-READONLY This server has ceased to be the master since the client has connected.\r\n"
+	errFormer          = "-READONLY This server has ceased to be the master since the client has connected. The request has had no effect.\r\n"
 )
 
 // Refusal returns the error, in RESP, that replaces each reply of aborted output. The connection must be closed after the errors,
 // because the client cannot know what commands such as SELECT or MULTI among the requests have done.
 func (w *CommitWait) Refusal() string {
 	switch {
-	case w.Wrote: // the other two errors say that nothing was changed
+	case w.Wrote: // the other two errors say that nothing was changed or published
 		return errUnconfirmed
 	case w.Former:
 		return errFormer

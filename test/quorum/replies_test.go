@@ -153,13 +153,19 @@ func TestErrorSaysWhatTheRequestHasDone(t *testing.T) {
 	m.must(g[1].Resume())
 }
 
-// After a planned failover, the former master has not executed a script that writes.
-func TestFormerMasterPermitsTheRetryOfAScript(t *testing.T) {
+// After a planned failover, the former master neither writes nor publishes for its clients, and tells them so.
+func TestFormerMasterPermitsARetry(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 2)
 	scripted, queued := g[0].send("SET lock mine").want("OK"), g[0].queue("EVAL redis.call('del','lock') 0")
+	publisher, publishingScript := g[0].send("PING").want("PONG"), g[0].send("PING").want("PONG")
 	g[0].want("FAILOVER", "OK")
 	wait.For(t, "the replica is the master", func() bool { return g.whole() == g[1] }, g.explain)
+	listener := g[0].send("SUBSCRIBE news").want("subscribe")
+	publisher.send("PUBLISH news lost").want("-READONLY ")
+	publishingScript.send("EVAL redis.call('publish','news','lost') 0").want("-READONLY ", "EOF")
+	g[1].want("PUBLISH news first", "0")
+	listener.want("message news first")
 	scripted.send("EVAL redis.call('del','lock') 0").want("-READONLY ", "EOF")
 	queued.send("EXEC").want("-READONLY ", "EOF")
 	g[1].want("GET lock", "mine")
