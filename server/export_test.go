@@ -52,6 +52,9 @@ func (s *Server) SetAvailable(bytes int64) {
 	s.available.Store(bytes)
 }
 
+// ClientShare returns the memory that all clients may take, which follows SetAvailable a moment later.
+func (s *Server) ClientShare() int64 { return s.front.Memory.Share.Load() }
+
 // OverwriteFile is overwriteFile.
 func OverwriteFile(path string, text []byte) error { return overwriteFile(path, text) }
 

@@ -139,6 +139,7 @@ func TestHeldMessagesHaveAShareOfTheMemory(t *testing.T) {
 	g.subscribePatterns(24)
 	g.stopCommits("SET", "k", "v")
 	g.Server.SetAvailable(16 << 20)
+	await(t, func() bool { return g.Server.ClientShare() > 0 && g.Server.ClientShare() < 16<<20 })
 	g.Dial().Send("PUBLISH", "news", variedText(1<<20))
 	awaitInfo(t, g.admin, "evicted_clients", "1")
 }
