@@ -21,6 +21,10 @@ import (
 // default, so the network limits the throughput to a distant replica before this does.
 const uncommittedMax = 8 << 20
 
+// restartsMax is how often in a row a member makes progress by receiving the same bytes again, without getting further than before. It
+// has to after the loss of its link, which takes the incomplete command with it.
+const restartsMax = 3
+
 // NoWriteLimit is the WriteLimit of a server whose writers do not wait for commits.
 const NoWriteLimit = 0
 
@@ -103,8 +107,22 @@ func (t *Tally) noteReceived(now int64, id []byte, offset int64) {
 	if m == nil {
 		return
 	}
-	if next := t.markAfter(m.acknowledged); next != nil && min(offset, next.end) > m.received {
-		m.received, m.advancedAt = min(offset, next.end), now
+	next := t.markAfter(m.acknowledged)
+	if next == nil {
+		return
+	}
+	offset = min(offset, next.end)
+	switch {
+	case offset > m.received:
+		m.received, m.restarts = offset, 0
+	case offset <= m.acknowledged || offset == m.reported:
+		return
+	case offset < m.reported:
+		m.restarts++
+	}
+	m.reported = offset
+	if m.restarts <= restartsMax {
+		m.advancedAt = now
 	}
 }
 

@@ -264,3 +264,35 @@ func TestMasterWhosePollsWaitBehindTheStreamKeepsItsQuorum(t *testing.T) {
 		t.Error("the master does not notice that the stream has stopped, too")
 	}
 }
+
+// receiveAnew lets B report for some time that it receives the stream from its last acknowledgement on, as on a new link.
+func (c *commitStory) receiveAnew(ms int64) {
+	for i := range ms / hostTickMs {
+		c.pass(hostTickMs)
+		c.tracker.Received(c.nowNs(), []byte("B"), c.epoch, c.tracker.Tally().Had("B")+1+i)
+	}
+}
+
+func TestReceivingAgainOnANewLinkIsProgress(t *testing.T) {
+	c := masterStory(t, 1)
+	write := c.writeLarge(largeBytes)
+	for attempt := range int64(3 * restartsMax) {
+		c.receiveAnew(2*hostTimeoutMs + attempt/restartsMax*hostTickMs) // only some attempts get further
+		c.expect("held", write)
+	}
+	c.ack("B")
+	c.expect("sent", write)
+}
+
+func TestMemberThatReconnectsWithoutGettingFurtherDelaysAnErrorOnlyAFewTimes(t *testing.T) {
+	c := masterStory(t, 1)
+	write := c.writeLarge(largeBytes)
+	for range 1 + restartsMax {
+		c.receiveAnew(hostTimeoutMs / 2)
+	}
+	c.expect("held", write)
+	for range 3 {
+		c.receiveAnew(hostTimeoutMs / 2)
+	}
+	c.expect("-UNCONFIRMED", write)
+}

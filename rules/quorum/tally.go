@@ -29,6 +29,8 @@ type mark struct {
 type memberTally struct {
 	acknowledged int64
 	received     int64 // offset up to which its reports have counted as progress (progress.go)
+	reported     int64 // offset of its last report, which goes back on a new link
+	restarts     int   // how often that has gone back since the member last got further
 	advancedAt   int64 // time of its last progress
 	executingAt  int64 // time at which it has last reported that it is executing
 }
@@ -108,7 +110,7 @@ func (t *Tally) Have(now int64, id []byte, offset int64) {
 	case m == nil || offset <= m.acknowledged:
 		return
 	default:
-		m.acknowledged, m.received, m.advancedAt = offset, max(m.received, offset), now
+		m.acknowledged, m.received, m.advancedAt, m.restarts = offset, max(m.received, offset), now, 0
 	}
 	t.count()
 }
