@@ -497,7 +497,26 @@ func (c *clustering) pause(timeout time.Duration) {
 		}
 	})
 	c.mu.Unlock()
-	c.Paused()
+	if !c.s.group.HasUncommitted() {
+		c.Paused()
+		return
+	}
+
+	// The replica holds its election as soon as it has the stream up to the offset that Paused tells it, and acknowledges nothing then.
+	go c.s.guard(nil, func() {
+		c.s.group.AwaitPausedWrites()
+		c.Later(c.reportPause)
+	})
+}
+
+// reportPause calls Paused, unless the pause has ended.
+func (c *clustering) reportPause() {
+	c.mu.Lock()
+	paused := !c.pausedTo.IsZero()
+	c.mu.Unlock()
+	if paused {
+		c.Paused()
+	}
 }
 
 func (c *clustering) resume() {

@@ -292,6 +292,9 @@ func (d *Driver) Publish(msg rules.Message) {
 	d.publishes = false
 }
 
+// Later has a function called in order with the machine's actions on the data, unless the Driver has ended. Any goroutine.
+func (d *Driver) Later(job func()) { d.jobs.add(job, true) }
+
 // Paused says that the writes are paused that PauseWrites was about.
 func (d *Driver) Paused() {
 	s := d.o.View()

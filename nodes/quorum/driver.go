@@ -395,7 +395,11 @@ func (g *Group) do(a rules.Action) *rules.Done {
 		g.Log.Log(a.Level, a.Text)
 		return nil
 	case rules.Ask:
-		g.peers.spawn(func() { g.post(g.peers.exchange(a)) })
+		g.peers.spawn(func() {
+			if a.Message.Kind != rules.TakeOver || g.awaitHandOver() { // nothing waits for the answer to TakeOver
+				g.post(g.peers.exchange(a))
+			}
+		})
 		return nil
 	case rules.Answer:
 		g.end(a.Call, a)

@@ -68,9 +68,7 @@ func (t *sharedTracker) serve(r rules.Rule) {
 	if t.tracker.Drain(t.g.Clock.MonoNs(), r) {
 		t.publishQuorumState()
 		t.trackerMu.Unlock()
-		t.g.Engine.Exclusive(func() {})
-		t.await(rules.DrainIdleMax, false, func(_, now int64) bool { return t.tracker.DrainGoesOn(now) })
-		t.g.Frontend.AwaitLoops()
+		t.drain()
 		t.lock()
 	}
 	t.apply(r)

@@ -144,15 +144,21 @@ func (t *CommitTracker) Drain(now int64, r Rule) bool {
 	return true
 }
 
-// A drain ends when the members have made no progress for DrainIdleMax. drainMax is less than prepareMs, for which a candidate waits.
+// A drain ends when the members have made no progress for DrainIdleMax. DrainMax is less than prepareMs, for which a candidate waits.
 const (
 	DrainIdleMax = 200 * time.Millisecond
-	drainMax     = 2 * time.Second
+	DrainMax     = 2 * time.Second
 )
 
 // DrainGoesOn reports whether a master that drains waits any longer for its last commits.
 func (t *CommitTracker) DrainGoesOn(now int64) bool {
-	return now-t.ruleSince < int64(drainMax) && t.AdvancedSince(now, now-int64(DrainIdleMax))
+	return now-t.ruleSince < int64(DrainMax) && t.AdvancedSince(now, now-int64(DrainIdleMax))
+}
+
+// HandOverWaits reports whether a master that has paused its writes at a time still waits for their commit, before it lets its successor
+// hold an election.
+func (t *CommitTracker) HandOverWaits(since, now int64) bool {
+	return t.rule.Mode == Master && !t.refuses && now-since < int64(DrainMax)
 }
 
 // NeedsPosition reports whether the caller must count one more change before SetRule(r), so that the present data have a position that is

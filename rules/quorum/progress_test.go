@@ -213,11 +213,11 @@ func TestDrainLastsWhileTheMembersReceiveButNotForEver(t *testing.T) {
 	}
 	c.writeLarge(largeBytes)
 	c.tracker.Drain(c.nowNs(), Rule{Mode: Closed})
-	c.receive(drainMax.Milliseconds()/2, "B")
+	c.receive(DrainMax.Milliseconds()/2, "B")
 	expectDrain(true)
 	c.pass(DrainIdleMax.Milliseconds())
 	expectDrain(false)
-	c.receive(drainMax.Milliseconds()/2, "B")
+	c.receive(DrainMax.Milliseconds()/2, "B")
 	expectDrain(false)
 }
 
