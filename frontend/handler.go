@@ -115,8 +115,8 @@ func (h handler) Closed(l *netloop.Loop, c *netloop.Conn) {
 	}
 }
 
-// parkAtEnd implements netloop.Config.ParkAtEnd. A blocked client that has ended its stream must not be given an element. But it may
-// only have shut down its sending side, so it still gets the held replies to its earlier requests.
+// parkAtEnd implements netloop.Config.ParkAtEnd. A client that has ended its stream may only have shut down its sending side, so it still
+// gets the held replies to its earlier requests. But if it is blocked it must not be given an element, and a postponed request is dropped.
 func parkAtEnd(c *netloop.Conn) bool {
 	cl, ok := c.Data.(*Client)
 	if !ok {
@@ -127,7 +127,16 @@ func parkAtEnd(c *netloop.Conn) bool {
 		cl.Flags |= command.CloseAfterReply
 		return true
 	}
-	return cl.keepsPacedWrite()
+	if cl.keepsPacedWrite() {
+		return true
+	}
+	if cl.local != nil || !cl.held.awaitsReplies() {
+		return false
+	}
+	if cl.Flags&command.Postponed != 0 {
+		cl.Flags |= command.CloseAfterReply
+	}
+	return true // sendHeld resumes or closes the connection
 }
 
 // Tick does a slice of background work.

@@ -69,7 +69,8 @@ type held struct {
 	size    int       // bytes of replies and of rare.rest
 	number  uint64    // effect that must be in the AOF before the replies are sent
 	listed  bool      // the client is in holders.list
-	answers bool      // the output includes the replies of a batch, so the client's next requests are not read yet
+	answers bool      // the output includes the replies of a batch, so the client's next requests wait, unless goesOnHeld
+	streams bool      // more requests are likely to follow the newest of these batches: see noteStreaming
 	rare    *heldRare // nil until it is needed
 }
 
@@ -206,17 +207,32 @@ func (cl *Client) holdOut(from int, number uint64, w *quorum.CommitWait) {
 // last returns the newest part of the held output.
 func (h *held) last() *held { return cmp.Or(h.more().next, h) }
 
-// slicedHeldMax is how many bytes of held replies stop a sliced pipeline.
-const slicedHeldMax = 1 << 20
+const (
+	// pipelineHeldMax is how many bytes of held replies stop a pipeline.
+	pipelineHeldMax = 1 << 20
+	// streamingMin is the size of a batch that may have been cut off by a read: that of a TLS record, and of the portable loop's buffer.
+	streamingMin = 16 << 10
+)
 
-// goesOnHeld reports whether the rest of a sliced pipeline runs while earlier replies are held, so that its slices do not wait for a
-// commit or an fsync each. It stops before the replies could reach an output limit. The LocalClient of a client of the plain port needs all
-// replies of a run before the next one: see Client.direct.
+// noteStreaming is called after hold. more says that replies are held, and that the batch was large or has ended inside of a
+// request. If the replies wait for replicas, such a client is read further: otherwise a long pipeline, or all clients of a proxy
+// together, would advance by one read for each round trip. While much is held it waits, which throttlePublish relies on.
+func (cl *Client) noteStreaming(more bool) {
+	last := cl.held.last()
+	last.streams = more && last.more().wait.Since != 0 && cl.local == nil && !cl.Halted() && !cl.state.f.Memory.holdsMuch()
+	if last.streams {
+		cl.Conn.ServeAll() // the end of the stream must not drop released replies that the socket has not taken yet
+	}
+}
+
+// goesOnHeld reports whether the rest of a sliced or streaming pipeline runs while earlier replies are held, so that its batches do not
+// wait for a commit or an fsync each. It stops before the replies could reach an output limit. The LocalClient of a client of the plain port
+// needs all replies of a run before the next one: see Client.direct.
 func (cl *Client) goesOnHeld() bool {
-	if !cl.sliced || cl.local != nil {
+	if !cl.sliced && !cl.held.last().streams || cl.local != nil {
 		return false
 	}
-	heldMax := uint64(slicedHeldMax)
+	heldMax := uint64(pipelineHeldMax)
 	limit := &cl.state.f.outLimits.Load()[cl.class()]
 	for _, bytes := range [...]uint64{limit.HardBytes, limit.SoftBytes} {
 		if bytes != 0 {
@@ -439,10 +455,12 @@ func (cl *Client) sendHeld(waited *held) {
 		cl.sendRest(&waited.rare.rest, waited.size+cl.held.bytes())
 	}
 	switch {
+	case cl.held.size == 0 && cl.Flags&command.CloseAfterReply != 0 && cl.Flags&command.Postponed != 0:
+		cl.Conn.CloseAfterWrite() // parkAtEnd has given up the postponed request
 	case cl.held.size > 0 && cl.Flags&command.CloseAfterReply != 0, cl.Task != nil || cl.Flags&(command.Blocked|command.Postponed|command.Suspended) != 0:
 		// The client still waits for something else.
 	case cl.held.awaitsReplies() && !cl.goesOnHeld():
-		// The end of the client's stream, if it were read now, would close the connection without these replies.
+		// The client's next requests wait for these replies too.
 	case cl.Flags&command.CloseAfterReply != 0:
 		cl.Conn.CloseAfterWrite()
 	default:

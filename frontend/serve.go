@@ -75,6 +75,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	if mayHold && !held {
 		onlyBegun := cl.Task != nil && cl.Commands == commands+1
 		held = cl.hold(from, consumed > 0 && !onlyBegun, logged) || cl.held.awaitsReplies()
+		cl.noteStreaming(held && (len(in) >= streamingMin || consumed < len(in) && need != engine.More))
 	}
 	waits := held && !cl.goesOnHeld()
 	if waits || cl.Task != nil || cl.Flags&(command.Suspended|command.Postponed|command.Blocked|command.CloseAfterReply) != 0 {
@@ -130,6 +131,10 @@ func (cl *Client) closeOverMemory() bool {
 // putOff returns until when size bytes of a client's requests have to wait: netloop.Later or netloop.Again. If they need not, it delivers
 // the messages that come before their replies, and returns 0.
 func (cl *Client) putOff(size int) (need int) {
+	if cl.Flags&command.CloseAfterReply != 0 && cl.held.size > 0 { // parkAtEnd has given up a postponed request
+		cl.Conn.Park() // sendHeld closes the connection
+		return netloop.Again
+	}
 	if cl.readsSlowly() {
 		return netloop.Later
 	}

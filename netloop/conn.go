@@ -193,7 +193,10 @@ func (c *Conn) Park() {
 // parkAtEnd is called when the stream of c has ended or is broken. It reports whether Config.ParkAtEnd has kept c open.
 func (c *Conn) parkAtEnd() bool {
 	hook := c.loop.server.cfg.ParkAtEnd
-	if c.flags&flagPaused == 0 || hook == nil || !hook(c) {
+	if c.flags&flagParked != 0 || c.flags&(flagPaused|flagLater) == flagLater { // the end is handled again after the kept input
+		return false
+	}
+	if hook == nil || !hook(c) {
 		return false
 	}
 	c.Park()

@@ -42,7 +42,7 @@ func TestParkAtEndKeepsTheInputOfAPausedConnection(t *testing.T) {
 				l.Out = append(l.Out, in[0])
 				return 1, Again
 			}
-			s := start(t, Config{ParkAtEnd: func(*Conn) bool { return true }}, h)
+			s := start(t, Config{ParkAtEnd: func(c *Conn) bool { return c.InputBuffered() > 0 }}, h)
 			client := dial(t, listen(t, s, network))
 			write(t, client, []byte("12"))
 			if err := client.(interface{ CloseWrite() error }).CloseWrite(); err != nil {

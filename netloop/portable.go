@@ -200,7 +200,7 @@ func (c *Conn) receive(data []byte, err error) bool {
 	if err == nil {
 		return true
 	}
-	if c.parkAtEnd() {
+	if c.flags&(flagPaused|flagReady) != flagReady && c.parkAtEnd() { // otherwise sysServed asks, after the turn
 		return false
 	}
 	broken := !errors.Is(err, io.EOF) && !c.outlives(err)

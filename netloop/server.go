@@ -71,8 +71,9 @@ type Config struct {
 	// in a large buffer has been served. It may only read c and call c.Close.
 	Kept func(l *Loop, c *Conn)
 
-	// ParkAtEnd is asked on the loop when the stream of a paused connection ends or breaks. If it returns true the connection
-	// is parked instead of closed, so that its kept input is served after Resume.
+	// ParkAtEnd is asked on the loop when the stream of a connection ends or breaks, once the connection is paused or its requests
+	// have been served. If it returns true the connection is parked instead of closed. After Resume its kept input is served, and
+	// ParkAtEnd is asked again.
 	ParkAtEnd func(c *Conn) bool
 
 	// Pending is told how many bytes of output wait for c: each time an attempt to write left
