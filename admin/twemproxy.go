@@ -37,7 +37,8 @@ func (s *session) twemproxyPool() (*oldPool, error) {
 		login.User, login.Password = given.RedisUser, given.RedisAuth
 	}
 	if t := given.ServerTLS; given.EncryptServers && login.TLS == nil {
-		if login.TLS, err = (&certs.Tool{CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile}).Config(); err != nil {
+		files := certs.Tool{CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile, Name: given.ServerTLSName}
+		if login.TLS, err = files.Config(given.Hosts()...); err != nil {
 			return nil, err
 		}
 	}

@@ -75,11 +75,7 @@ func (d Dialer) Connect(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil || d.TLS == nil {
 		return conn, err
 	}
-	name := d.TLS.ServerName
-	if name == "" {
-		name, _, _ = net.SplitHostPort(address) // "" is right for a Unix socket
-	}
-	conn, err = Encrypt(ctx, conn, d.TLS, name)
+	conn, err = Encrypt(ctx, conn, d.TLS, resolve.HostOf(address))
 	if err != nil {
 		return nil, handshakeError{err}
 	}

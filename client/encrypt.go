@@ -12,17 +12,28 @@ import (
 // closeMax is how long Close waits until the socket takes the message that an encrypted connection ends.
 const closeMax = 10 * time.Millisecond
 
+// ConfigFor returns a copy of config for one connection to host. Without a ServerName, it asks for host (SNI), if that is a name.
+// Its VerifyConnection finds host in the state's ServerName, where crypto/tls has only what it has sent, and so never an address.
+func ConfigFor(config *tls.Config, host string) *tls.Config {
+	config = config.Clone()
+	_, isIPv4 := ParseIPv4(host)
+	if _, err := netip.ParseAddr(host); err != nil && !isIPv4 && config.ServerName == "" {
+		config.ServerName = host
+	}
+	if verify := config.VerifyConnection; verify != nil {
+		config.VerifyConnection = func(state tls.ConnectionState) error {
+			state.ServerName = host
+			return verify(state)
+		}
+	}
+	return config
+}
+
 // Encrypt encrypts conn, which was made to host. It gives up when ctx ends. After an error conn is
 // closed.
 func Encrypt(ctx context.Context, conn net.Conn, config *tls.Config, host string) (net.Conn, error) {
-	config = config.Clone()
-	if _, isIPv4 := ParseIPv4(host); !isIPv4 {
-		if _, err := netip.ParseAddr(host); err != nil {
-			config.ServerName = host // only names are told to the server
-		}
-	}
 	under := &transport{Conn: conn}
-	return under.shake(ctx, tls.Client(under, config))
+	return under.shake(ctx, tls.Client(under, ConfigFor(config, host)))
 }
 
 // EncryptAccepted encrypts conn, which another server has made. It gives up when ctx ends. After an

@@ -30,6 +30,7 @@ type Authority struct {
 	dir  string
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
+	host string // the only name in the certificates that it signs; "" for the loopback addresses
 }
 
 // Pair is a certificate with its key, in files and in memory.
@@ -65,6 +66,13 @@ func (a *Authority) Below(name string) *Authority {
 // Server makes a certificate for a server on the loopback addresses.
 func (a *Authority) Server(name string) Pair {
 	return a.pair(name, time.Hour, x509.ExtKeyUsageServerAuth)
+}
+
+// ServerAt makes a certificate that is valid for one host name, and for no address.
+func (a *Authority) ServerAt(host string) Pair {
+	issuer := *a
+	issuer.host = host
+	return issuer.Server(host)
 }
 
 // Client makes a certificate for a client.
@@ -110,6 +118,9 @@ func (a *Authority) pair(name string, life time.Duration, purposes ...x509.ExtKe
 	about.ExtKeyUsage = purposes
 	about.DNSNames = []string{"localhost"}
 	about.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
+	if a.host != "" {
+		about.DNSNames, about.IPAddresses = []string{a.host}, nil
+	}
 	if uri, err := url.Parse(name); err == nil && uri.Scheme == "urn" { // such a name is also an alternative name
 		about.URIs = []*url.URL{uri}
 	}

@@ -122,7 +122,7 @@ func (p *program) aim() (err error) {
 		return fmt.Errorf("--compare: %w", err)
 	}
 	if other.Encrypted {
-		other.TLS, err = p.link.Certs.Config()
+		other.TLS, err = p.link.Certs.Config(other.Host)
 	}
 	p.other = &other
 	return err

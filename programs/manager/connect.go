@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/programs/cmdline/link"
 )
 
@@ -32,7 +33,11 @@ func (o *options) connect(command string, words []string) (_ []string, err error
 			return nil, err
 		}
 	}
-	return o.withFileAddress(command, words), o.loadTLS()
+	words = o.withFileAddress(command, words)
+	if command == "call" {
+		return words, o.loadTLS(words[:min(len(words), 1)])
+	}
+	return words, o.loadTLS(words)
 }
 
 // withFileAddress adds the address of the connection file to arguments that lack the node.
@@ -86,17 +91,18 @@ func (o *options) readSourceURIs() (err error) {
 	return err
 }
 
-// loadTLS reads the certificates for the connections that use TLS.
-func (o *options) loadTLS() error {
-	if !o.link.TLS && !o.fromTLS {
-		return nil
-	}
-	config, err := o.link.Certs.Config()
+// loadTLS reads the certificates for the connections that use TLS. words are the arguments that may name nodes of the cluster.
+func (o *options) loadTLS(words []string) (err error) {
 	if o.link.TLS {
-		o.Dialer.TLS = config
+		hosts := resolve.HostsOf(words...)
+		if len(words) == 2 && !namesNode(words[0]) { // HOST PORT
+			hosts = words[:1]
+		}
+		o.Dialer.TLS, err = o.link.Certs.Config(hosts...)
 	}
-	if o.fromTLS {
-		o.source.Dialer.TLS = config
+	if o.fromTLS && err == nil {
+		sources := append(strings.Split(o.source.Sentinels, ","), o.from)
+		o.source.Dialer.TLS, err = o.link.Certs.Config(resolve.HostsOf(sources...)...)
 	}
 	return err
 }

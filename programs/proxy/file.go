@@ -142,16 +142,14 @@ func addFiles(o *proxy.PoolOptions, p *pools.Pool) (err error) {
 			return err
 		}
 	}
-	if !p.EncryptServers && !p.MovesToTLS {
-		return nil
-	}
 	t := p.ServerTLS
-	config, err := (&certs.Tool{CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile}).Config()
+	files := certs.Tool{CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile, Name: p.ServerTLSName}
 	if p.EncryptServers {
-		o.Access.TLS, o.SentinelAccess.TLS = config, config
+		o.Access.TLS, err = files.Config(p.Hosts()...)
+		o.SentinelAccess.TLS = o.Access.TLS
 	}
-	if p.MovesToTLS {
-		o.Move.Access.TLS = config
+	if p.MovesToTLS && err == nil {
+		o.Move.Access.TLS, err = files.Config(pools.HostsOf(p.MovesTo)...)
 	}
 	return err
 }

@@ -98,9 +98,7 @@ func newConn(p *Backend, kind Kind) *Conn {
 		case s.Access.TLS == nil || IsSocket(s.Address):
 			err = lp.Net.Adopt(conn, k)
 		default:
-			config := s.Access.TLS.Clone()
-			config.ServerName = hostOf(s.Address)
-			err = lp.Net.AdoptTLS(conn, k, config, limit)
+			err = lp.Net.AdoptTLS(conn, k, client.ConfigFor(s.Access.TLS, hostOf(s.Address)), limit)
 		}
 		if err != nil {
 			lp.Net.Post(func() {

@@ -74,6 +74,7 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 	"tls_more_certs":          (*Pool).addCertificate,
 	"tls_ca_cert_file":        func(p *Pool, v string) string { p.ClientTLS.CAFile = v; return "" },
 	"server_tls":              func(p *Pool, v string) string { return boolean(&p.EncryptServers, v) },
+	"server_tls_name":         func(p *Pool, v string) string { p.ServerTLSName = v; return "" },
 	"server_tls_cert_file":    func(p *Pool, v string) string { p.ServerTLS.CertFile = v; return "" },
 	"server_tls_key_file":     func(p *Pool, v string) string { p.ServerTLS.KeyFile = v; return "" },
 	"server_tls_ca_cert_file": func(p *Pool, v string) string { p.ServerTLS.CAFile = v; return "" },

@@ -146,6 +146,7 @@ var mistakes = []struct{ lines, problem string }{
 	{"redis: true\ntls_cert_file: c" + oneServer, "line 4: tls_cert_file needs tls_key_file"},
 	{"redis: true\ntls_key_file: k" + oneServer, "line 4: tls_key_file needs tls_cert_file"},
 	{"redis: true\ntls_ca_cert_file: c" + oneServer, "line 4: tls_ca_cert_file needs tls_cert_file"},
+	{"redis: true\nserver_tls_name: c" + oneServer, "line 4: server_tls_name needs server_tls: true"},
 	{"redis: true\nserver_tls_ca_cert_file: c" + oneServer, "line 4: server_tls_ca_cert_file needs server_tls: true"},
 	{"redis: true\nserver_tls: true\nserver_tls_cert_file: c" + oneServer, "line 5: server_tls_cert_file needs server_tls_key_file"},
 

@@ -53,6 +53,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"kvorum/config"
 	"kvorum/proxy/place"
@@ -107,7 +108,8 @@ type Pool struct {
 	ClientTLS      TLS   // the connections of clients are encrypted if it has a CertFile
 	MoreCerts      []TLS // for clients that ask for other host names (SNI); without CAFile
 	EncryptServers bool
-	ServerTLS      TLS // for servers and Sentinels
+	ServerTLS      TLS    // for servers and Sentinels
+	ServerTLSName  string // what they are asked for (SNI), and what their certificates may have instead of their own names
 
 	CachePrefixes []string // beginnings of the keys whose replies the proxy keeps, "" for all keys; or nil
 	CacheTTLMs    int      // longest time for which a reply is kept
@@ -323,6 +325,7 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"tls_more_certs", p.ClientTLS.CertFile == "", "needs tls_cert_file in the same pool"},
 		{"tls_ca_cert_file", p.ClientTLS.CertFile == "", "needs tls_cert_file in the same pool"},
 		{"server_tls_ca_cert_file", !encrypts, needsTLS},
+		{"server_tls_name", !encrypts, needsTLS},
 		{"server_tls_cert_file", !encrypts, needsTLS},
 		{"server_tls_cert_file", p.ServerTLS.KeyFile == "", "needs server_tls_key_file in the same pool"},
 		{"server_tls_key_file", p.ServerTLS.CertFile == "", "needs server_tls_cert_file in the same pool"},
@@ -337,4 +340,18 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		}
 	}
 	return nil
+}
+
+// HostsOf returns the host of each server.
+func HostsOf(servers []place.Server) (hosts []string) {
+	for _, s := range servers {
+		hosts = append(hosts, strings.Trim(s.Host, "[]"))
+	}
+	return hosts
+}
+
+// Hosts returns the hosts of the pool's servers and Sentinels.
+func (p *Pool) Hosts() []string {
+	sentinels, _ := Nodes(strings.Join(p.Sentinels, ",")) // Read has checked the addresses
+	return HostsOf(slices.Concat(p.Servers, sentinels))
 }

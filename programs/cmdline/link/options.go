@@ -65,11 +65,11 @@ var (
 	}
 	tlsFields = []field{
 		{names: "--tls", help: "use TLS; a rediss:// URI does so too", flag: func(c *Connection) *bool { return &c.TLS }},
-		{names: "--cacert", value: "FILE", help: "CA bundle (default: system roots)", text: func(c *Connection) *string { return &c.Certs.CAFile }},
+		{names: "--cacert", value: "FILE", help: "CA bundle (default: system roots, and the host name is verified)", text: func(c *Connection) *string { return &c.Certs.CAFile }},
 		{names: "--cacertdir", value: "DIR", help: "directory with CA certificates", text: func(c *Connection) *string { return &c.Certs.CADir }},
 		{names: "--cert", value: "FILE", help: "client certificate for mutual TLS", text: func(c *Connection) *string { return &c.Certs.CertFile }},
 		{names: "--key", value: "FILE", help: "private key of that certificate", text: func(c *Connection) *string { return &c.Certs.KeyFile }},
-		{names: "--sni", value: "NAME", help: "server name for TLS SNI", text: func(c *Connection) *string { return &c.Certs.Name }},
+		{names: "--sni", value: "NAME", help: "server name for TLS SNI, which certificates may have instead of the host's", text: func(c *Connection) *string { return &c.Certs.Name }},
 		{names: "--insecure", help: "skip verification of the server certificate", flag: func(c *Connection) *bool { return &c.Certs.Insecure }},
 		{names: "--tls-ciphers", value: "LIST", help: "TLS 1.2 ciphers, separated by colons", text: func(c *Connection) *string { return &c.Certs.Ciphers }},
 		{names: "--tls-ciphersuites", value: "LIST", help: "TLS 1.3 cipher suites, separated by colons; the client offers the others, too",

@@ -94,7 +94,7 @@ func (c Connection) CheckTLS() error {
 // handshake reads the certificate files again, because a program may run for longer than a certificate is valid.
 func (c Connection) Dialers() (servers, sentinels client.Dialer, err error) {
 	// One lookup after another would add up the delays of a slow name server.
-	resolve.Default.Prefetch(resolve.HostsOf(c.Addresses...)...)
+	resolve.Default.Prefetch(c.Hosts()...)
 
 	servers = client.Dialer{User: c.User, Password: c.Password, Auth: client.AuthOptional}
 	switch {
@@ -103,7 +103,7 @@ func (c Connection) Dialers() (servers, sentinels client.Dialer, err error) {
 	case c.SentinelUser != "" && c.SentinelPassword == "":
 		err = errors.New("--sentinel-user needs a password: --sentinel-password, or the variable " + sentinelPasswordVariable)
 	case c.TLS:
-		servers.TLS, err = renewing(c.Certs)
+		servers.TLS, err = renewing(c.Certs, c.Hosts())
 	}
 	sentinels = servers
 	if c.SentinelPassword != "" {
@@ -112,14 +112,17 @@ func (c Connection) Dialers() (servers, sentinels client.Dialer, err error) {
 	return servers, sentinels, err
 }
 
+// Hosts returns the hosts of Addresses.
+func (c Connection) Hosts() []string { return resolve.HostsOf(c.Addresses...) }
+
 // renewing returns settings that follow the files. While these cannot be read, those of the start count.
-func renewing(files certs.Tool) (*tls.Config, error) {
-	first, err := files.Config()
+func renewing(files certs.Tool, hosts []string) (*tls.Config, error) {
+	first, err := files.Config(hosts...)
 	if err != nil {
 		return nil, err
 	}
 	current := func() *tls.Config {
-		if now, err := files.Config(); err == nil {
+		if now, err := files.Config(hosts...); err == nil {
 			return now
 		}
 		return first
@@ -175,7 +178,7 @@ func locate(address string) Target {
 func (o *Options) Aim(t *Target) (err error) {
 	t.User, t.Password, t.Login, t.DB, t.Encrypted = o.User, o.Password, o.Login, o.DB, o.TLS
 	if o.TLS {
-		t.TLS, err = o.Certs.Config()
+		t.TLS, err = o.Certs.Config(append(o.Hosts(), o.First().Host)...) // the host also counts beside a Unix socket
 		if err != nil {
 			return err
 		}

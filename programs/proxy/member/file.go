@@ -68,6 +68,7 @@ type File struct {
 	CAFile      string `toml:"server_tls_ca_cert_file" json:"-"`
 	CertFile    string `toml:"server_tls_cert_file" json:"-"`
 	KeyFile     string `toml:"server_tls_key_file" json:"-"`
+	TLSName     string `toml:"server_tls_name" json:"-"`
 
 	nodesTLS *tls.Config // nil without MovesToTLS
 	unused   []string    // keys of the file that have no effect
@@ -143,7 +144,9 @@ func (o *Overrides) Read(text []byte) (*File, error) {
 		}
 	}
 	if err = f.check(); err == nil && f.MovesToTLS {
-		f.nodesTLS, err = (&certs.Tool{CAFile: f.CAFile, CertFile: f.CertFile, KeyFile: f.KeyFile}).Config()
+		nodes, _ := pools.Nodes(f.MovesTo) // check has found no problem
+		files := certs.Tool{CAFile: f.CAFile, CertFile: f.CertFile, KeyFile: f.KeyFile, Name: f.TLSName}
+		f.nodesTLS, err = files.Config(pools.HostsOf(nodes)...)
 	}
 	return f, err
 }
@@ -178,7 +181,7 @@ func (f *File) check() error {
 		{f.MovesToAuth != "" && f.MovesTo == "", "moves_to_auth needs moves_to"},
 		{f.MovesToUser != "" && f.MovesToAuth == "", "moves_to_user needs moves_to_auth"},
 		{f.MovesToTLS && f.MovesTo == "", "moves_to_tls needs moves_to"},
-		{f.CAFile+f.CertFile+f.KeyFile != "" && !f.MovesToTLS, "the keys server_tls_... need moves_to_tls = true"},
+		{f.CAFile+f.CertFile+f.KeyFile+f.TLSName != "" && !f.MovesToTLS, "the keys server_tls_... need moves_to_tls = true"},
 		{(f.CertFile == "") != (f.KeyFile == ""), "server_tls_cert_file and server_tls_key_file need each other"},
 	} {
 		if rule.wrong {
@@ -236,7 +239,7 @@ func (f *File) CanBecome(next *File) error {
 	a, b := *f, *next
 	for _, file := range []*File{&a, &b} {
 		file.MovesTo, file.MovesToUser, file.MovesToAuth, file.PrimaryOnly, file.unused = "", "", "", false, nil
-		file.MovesToTLS, file.CAFile, file.CertFile, file.KeyFile, file.nodesTLS = false, "", "", "", nil
+		file.MovesToTLS, file.CAFile, file.CertFile, file.KeyFile, file.TLSName, file.nodesTLS = false, "", "", "", "", nil
 		file.SessionAuth, file.ClientsMax, file.IdleMax, file.ReplyTimeout = "", 0, 0, 0
 	}
 	if !reflect.DeepEqual(a, b) {
