@@ -303,7 +303,7 @@ func (s *session) fetchTemp(n *node, path string) (temp string, err error) {
 	}
 	defer from.close()
 	defer context.AfterFunc(s.ctx, from.close)() // ends the wait for the snapshot, and its transfer
-	return vfs.WriteTemp(filepath.Dir(path), "backup-*.tmp", 0o600, func(out *os.File) error { return s.download(from, out, path) })
+	return vfs.WriteTemp(filepath.Dir(path), "backup-*.tmp", 0o644, func(out *os.File) error { return s.download(from, out, path) })
 }
 
 // download writes the data of a connected node to out, without the keys of migrated slots. path is the name in messages.
@@ -325,5 +325,5 @@ func (s *session) download(n *node, out *os.File, path string) error {
 	if err := hidden.Strip(out); err != nil {
 		return fmt.Errorf("Node %s: the keys of migrated slots cannot be removed from the snapshot: %s", n.address(), logx.Reason(err))
 	}
-	return out.Chmod(0o644)
+	return nil
 }

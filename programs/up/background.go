@@ -41,7 +41,7 @@ var errBackground = errors.New("the deployment failed to start")
 
 // detach starts the child and waits until it is healthy. directives are the words after -- in the command line.
 func detach(dir string, directives []string, out io.Writer) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, dirMode); err != nil {
 		return err
 	}
 	log, err := os.OpenFile(filepath.Join(dir, ownLog), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)

@@ -33,6 +33,9 @@ const (
 // secretMode is the mode of files that have a password, or may get one.
 const secretMode = 0o600
 
+// dirMode is the mode of the directories of a deployment. It keeps other users from the servers' files, whatever their modes are.
+const dirMode = 0o700
+
 // endingWaitMax is how long a start waits for nodes whose program was killed: they save their data.
 const endingWaitMax = 30 * time.Second
 
@@ -84,7 +87,7 @@ func makeNodes(dir string, d *deployment) error {
 	}
 	for i := range all {
 		nodeDir := filepath.Join(dir, all[i].name())
-		if err := os.MkdirAll(nodeDir, 0o755); err != nil {
+		if err := os.MkdirAll(nodeDir, dirMode); err != nil {
 			return err
 		}
 		files := d.files(&all[i], all)
@@ -99,6 +102,14 @@ func makeNodes(dir string, d *deployment) error {
 		return err
 	}
 	return vfs.ReplaceText(filepath.Join(dir, stateFile), string(b)+"\n", 0o644)
+}
+
+// makePrivate gives dirMode to the nodes' directories, which earlier releases have created for all to read. dir stays as it is: the user
+// may have named one with other contents.
+func makePrivate(dir string, d *deployment) {
+	for _, s := range d.nodes() {
+		_ = os.Chmod(filepath.Join(dir, s.name()), dirMode) // it may be another user's; the start reports a missing one
+	}
 }
 
 // endangered returns a file in a node's directory that a new node would overwrite or whose keys it would lose; "" if there is none. What an

@@ -269,3 +269,20 @@ func TestSentinelKeepsItsUser(t *testing.T) {
 		return strings.Contains(askWith(port, "secret", "CLIENT", "LIST"), "user=watcher")
 	})
 }
+
+// Other users cannot reach the data, neither in a new directory nor in one of an earlier release.
+func TestDirectoriesArePrivate(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 1), filepath.Join(t.TempDir(), "new")
+	args := []string{"single", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+	started(t, args...).stop()
+	if err := os.Chmod(nodeFile(dir, port, ""), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	started(t, args...)
+	for _, path := range []string{dir, nodeFile(dir, port, "")} {
+		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o700 {
+			t.Errorf("%s is not private: %v, error %v", path, info, err)
+		}
+	}
+}

@@ -155,7 +155,7 @@ func (r *request) up(out io.Writer) (err error) {
 	if r.detach && !inBackground {
 		return detach(dir, r.args, out)
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, dirMode); err != nil {
 		return err
 	}
 	run := &run{d: d, dir: dir, out: out}
@@ -181,6 +181,7 @@ func (r *request) up(out io.Writer) (err error) {
 			return err
 		}
 	}
+	makePrivate(dir, d)
 	run.locks = locks
 	run.say("Starting %s.", d.describe())
 	run.sayLastKills()

@@ -2,6 +2,9 @@ package tools
 
 import (
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -97,6 +100,27 @@ func TestClientManagesClusters(t *testing.T) {
 		c := call{name: "redis-cli", ours: true, args: []string{first, "--cluster", "check", "127.0.0.1:" + port}}
 		if r := c.run(t); r.status != 0 || !strings.Contains(r.out, "[OK] All 16384 slots covered.") {
 			t.Errorf("%s: %+v", first, r)
+		}
+	}
+}
+
+func TestSnapshotsObeyTheUmask(t *testing.T) {
+	t.Parallel()
+	port, _ := startCluster(t)
+	for umask, want := range map[string]os.FileMode{"077": 0o600, "027": 0o640} {
+		dir := t.TempDir()
+		const script = `umask $1 && "$0" cluster backup 127.0.0.1:$2 "$3" && "$0" cli -p $2 --rdb "$3/cli.rdb"`
+		if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, peer.Binary(t), umask, port, dir).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		files, _ := filepath.Glob(filepath.Join(dir, "*.rdb")) // the pattern is valid
+		if len(files) != 4 {
+			t.Fatalf("the snapshots are %q", files)
+		}
+		for _, file := range files {
+			if info, err := os.Stat(file); err != nil || info.Mode().Perm() != want {
+				t.Errorf("umask %s: %s is %v, error %v", umask, file, info.Mode(), err)
+			}
 		}
 	}
 }

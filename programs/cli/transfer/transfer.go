@@ -90,13 +90,13 @@ func save(t *tool.Tool, data io.Reader, name string) (int64, error) {
 	}
 	// COMPAT: cli-rdb-file: a transfer that fails leaves the old file as it was.
 	size, opened := int64(0), false
-	err := vfs.Replace(name, 0o600, func(f *os.File) (err error) {
+	err := vfs.Replace(name, 0o644, func(f *os.File) (err error) {
 		opened = true
 		size, err = io.Copy(f, data)
 		if err != nil {
 			return fmt.Errorf("the snapshot has ended early: %s", link.Reason(err))
 		}
-		return f.Chmod(0o644)
+		return nil
 	})
 	if !opened {
 		return 0, fmt.Errorf("Error opening '%s': %s", name, logx.Reason(err))
