@@ -32,7 +32,8 @@ type file struct {
 	node        string
 	clusterNode string
 	held        map[string]string
-	err         error // why the last save has failed
+	err         error    // why the last save has failed
+	locked      *os.File // the file at path, whose lock tells servers with the same dir that it is in use; may be nil
 }
 
 // wanted returns the path that the configuration demands now. If CONFIG SET changes dir or the port, the old file stays: the next
@@ -60,8 +61,7 @@ func (f *file) ownID() string {
 func (f *file) read() (rules.State, error) {
 	path := f.wanted()
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EACCES) { // EACCES: dir is unusable, and has no data either
-		f.mentionOtherPorts(path)
-		return rules.State{}, nil
+		return rules.State{}, f.checkOtherPorts(path, rules.State{})
 	}
 	text, err := vfs.ReadLimited(path, config.FileBytesMax)
 	if err != nil {
@@ -75,6 +75,10 @@ func (f *file) read() (rules.State, error) {
 	if own := f.ownID(); own != "" && own != state.ClusterNode {
 		return rules.State{}, f.setAside(path, state)
 	}
+	if err := f.checkOtherPorts(path, state); err != nil {
+		return rules.State{}, err
+	}
+	f.locked = lock(path, syscall.LOCK_EX)
 	f.path, f.digest, f.peers, f.node, f.clusterNode = path, state.Set.Digest(), state.Peers, state.Node, state.ClusterNode
 	return state, nil
 }
@@ -85,7 +89,7 @@ func (f *file) setAside(path string, state rules.State) error {
 	if state.ClusterNode != "" {
 		owner = "cluster node " + state.ClusterNode
 	}
-	if e, shared := state.Set.Find(rules.Key{Kind: rules.User, Name: rules.DefaultUser}); shared && !rules.AccountOf(e).NoPass {
+	if protection(state.Set) != "" {
 		return fmt.Errorf("The shared entries in %s are those of %s, and protect the user default. A new cluster node cannot keep them: "+
 			"set a password in the configuration, and remove the file", path, owner)
 	}
@@ -93,13 +97,42 @@ func (f *file) setAside(path string, state rules.State) error {
 	return os.Rename(path, path+oldSuffix)
 }
 
-// mentionOtherPorts tells of a file that a server may have written before its port was changed.
-func (f *file) mentionOtherPorts(path string) {
-	others, _ := fs.Glob(os.DirFS(filepath.Dir(path)), "shared-*.state") // the pattern is valid
-	if len(others) > 0 {
-		f.o.Log.Warningf("Not loading the shared entries in %s, which are for another port. If they are this server's, rename the file to %s and restart.",
-			others[0], filepath.Base(path))
+// protection returns the rules of the shared user default if they keep out clients without a password, and otherwise "".
+func protection(set rules.Set) string {
+	e, shared := set.Find(rules.Key{Kind: rules.User, Name: rules.DefaultUser})
+	if account := rules.AccountOf(e); !shared || account.On && account.NoPass {
+		return ""
 	}
+	return e.Value
+}
+
+// checkOtherPorts looks at the files that the server may have written under another port, and returns an error if it would start without
+// a password that one of them has. own is the state in path. A server that has one can tell its other files by their node ID: CONFIG SET
+// port leaves them.
+func (f *file) checkOtherPorts(path string, own rules.State) error {
+	dir := filepath.Dir(path)
+	names, _ := fs.Glob(os.DirFS(dir), "shared-*.state") // the pattern is valid
+	for _, name := range names {
+		otherPath := filepath.Join(dir, name)
+		if otherPath == path || inUse(otherPath) {
+			continue
+		}
+		text, _ := vfs.ReadLimited(otherPath, config.FileBytesMax) // an unreadable or damaged file counts as one without entries
+		other, _ := rules.ParseState(string(text))
+		if !own.Set.Empty() && other.Node != own.Node {
+			continue
+		}
+		newest, _ := own.Set.Merge(other.Set) // after an error it is own.Set
+		if p := protection(newest); p != "" && p != protection(own.Set) {
+			return fmt.Errorf("The shared entries in %s are for another port, and protect the user default. If they are this server's, rename the "+
+				"file to %s. If they are another server's, give this one a dir of its own. If they are obsolete, remove the file", otherPath, filepath.Base(path))
+		}
+		if own.Set.Empty() {
+			f.o.Log.Warningf("Not loading the shared entries in %s, which are for another port. If they are this server's, rename the file to %s and restart.",
+				name, filepath.Base(path))
+		}
+	}
+	return nil
 }
 
 // save writes the state of a machine that has entries, unless the file has it. A failure is logged once, and stays in f.err.
@@ -110,7 +143,7 @@ func (f *file) save(m *rules.Machine, held map[string]string) {
 		maps.Equal(held, f.held) {
 		return
 	}
-	if err := vfs.ReplaceText(path, state.Text(), fileMode); err != nil {
+	if err := f.replace(path, state.Text()); err != nil {
 		if f.err == nil {
 			f.o.Log.Warningf("Can't save the shared entries to %s, retrying every second: %s", path, logx.Reason(err))
 		}
@@ -120,7 +153,55 @@ func (f *file) save(m *rules.Machine, held map[string]string) {
 	if f.err != nil {
 		f.o.Log.Noticef("The shared entries are saved again")
 	}
-	*f = file{o: f.o, path: path, digest: digest, peers: state.Peers, node: state.Node, clusterNode: state.ClusterNode, held: maps.Clone(held)}
+	*f = file{o: f.o, path: path, digest: digest, peers: state.Peers, node: state.Node, clusterNode: state.ClusterNode, held: maps.Clone(held),
+		locked: f.locked}
+}
+
+// replace writes the file anew. A lock does not belong to a name, so the new file gets its own before it takes the name.
+func (f *file) replace(path, text string) error {
+	var next *os.File
+	err := vfs.Replace(path, fileMode, func(temp *os.File) error {
+		next = lock(temp.Name(), syscall.LOCK_EX)
+		_, err := temp.WriteString(text)
+		return err
+	})
+	if err != nil {
+		unlock(next)
+		return err
+	}
+	unlock(f.locked)
+	f.locked = next
+	return nil
+}
+
+// lock returns the file at path with a flock(2) of the given kind, or nil if it cannot have one.
+func lock(path string, kind int) *os.File {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	if syscall.Flock(int(f.Fd()), kind|syscall.LOCK_NB) != nil {
+		unlock(f)
+		return nil
+	}
+	return f
+}
+
+// unlock closes a result of lock.
+func unlock(f *os.File) {
+	if f != nil {
+		_ = f.Close() // nothing was written
+	}
+}
+
+// inUse reports whether a running server has the file at path.
+func inUse(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }
 
 func (f *file) remove() error {
@@ -133,6 +214,7 @@ func (f *file) remove() error {
 			return fmt.Errorf("Can't remove the shared entries in %s: %s", f.path, logx.Reason(err))
 		}
 	}
+	unlock(f.locked)
 	*f = file{o: f.o}
 	return nil
 }

@@ -164,10 +164,19 @@ func (n *Node) Loaded() {
 	n.applier.loadLibraries(n.machine.Set(), true)
 }
 
+// releaseFile ends the lock on the file, for a server whose process goes on.
+func (n *Node) releaseFile() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	unlock(n.file.locked)
+	n.file.locked = nil
+}
+
 // Run exchanges entries with the peers until stop is closed.
 func (n *Node) Run(stop <-chan struct{}) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var calls sync.WaitGroup
+	defer n.releaseFile()
 	defer calls.Wait()
 	defer cancel()
 	for ticks := 0; ; ticks++ {

@@ -189,3 +189,35 @@ func TestReplicaOfAFullCacheTakesALateLimit(t *testing.T) {
 		t.Errorf("maxmemory %s, not %s", got, limit)
 	}
 }
+
+// refusedAt returns the output of a server that must not start on a port in a directory.
+func refusedAt(t *testing.T, dir string, port int) string {
+	t.Helper()
+	// A server that accepts the shared entries ends at the socket that it cannot create, with another message.
+	out, _ := exec.CommandContext(t.Context(), peer.Binary(t), "server", "--bind", "127.0.0.1", "--port", strconv.Itoa(port), "--dir", dir,
+		"--unixsocket", "missing/socket").CombinedOutput()
+	return string(out)
+}
+
+func TestChangedPortDoesNotDropThePassword(t *testing.T) {
+	t.Parallel()
+	const refusal = "protect the user default"
+	n := ours.Server(t)
+	dir, file, port := setting(n, "dir"), stateFile(n), peer.ReservePort(t)
+	at(t, n).must("set", "user", "shop", "off")
+	older, err := os.ReadFile(file)
+	check(t, err)
+	at(t, n, "--force").must("set", "user", "default", "resetpass", ">sesame")
+	if out := refusedAt(t, dir, port); strings.Contains(out, refusal) {
+		t.Errorf("the file of a running server keeps another one from starting: %s", out)
+	}
+	check(t, n.Kill())
+	contains(t, refusedAt(t, dir, port), refusal)
+
+	own := filepath.Join(dir, "shared-"+strconv.Itoa(port)+".state")
+	check(t, os.WriteFile(own, older, 0o600)) // as CONFIG SET port leaves it
+	contains(t, refusedAt(t, dir, port), refusal)
+
+	check(t, os.Rename(file, own))
+	contains(t, refusedAt(t, dir, port), "Loaded 2 shared entries")
+}
