@@ -33,6 +33,9 @@ type Config struct {
 
 	// presets are the values that arguments of loadmodule put in the place of defaults, by row.
 	presets map[int]value
+
+	// covered are the server's own values of the rows that have a shared one (SetContext.Shared).
+	covered map[int]value
 }
 
 // View reads the values of all directives by name: in a Config those in force, in a Snapshot those
@@ -66,8 +69,9 @@ func (v value) equal(w value) bool {
 // New returns a Config that holds the defaults.
 func New(opt Options) *Config {
 	c := &Config{
-		View: View{values: slices.Clone(defaults), isSet: make([]bool, len(table))},
-		opt:  opt,
+		View:    View{values: slices.Clone(defaults), isSet: make([]bool, len(table))},
+		opt:     opt,
+		covered: map[int]value{},
 	}
 	c.values[mustRow("dir", KindDir)] = value{str: opt.Dir}
 	return c

@@ -35,7 +35,7 @@ type RewriteOptions struct {
 	All bool
 }
 
-// Rewrite returns the text of a configuration file with the current values.
+// Rewrite returns the text of a configuration file with the current values, except for shared ones (SetContext.Shared).
 // It starts from the old text: comments and order stay, a line whose value
 // has changed is replaced where it stands, values that are not the default
 // and have no line are appended. Lines that cannot be read become comments;
@@ -50,7 +50,11 @@ func (c *Config) Rewrite(old []byte, opt RewriteOptions) []byte {
 		if !preset {
 			def = defaults[i]
 		}
-		lines, force := c.rewriteLines(d, c.at(i), def)
+		own, covered := c.covered[i]
+		if !covered {
+			own = c.at(i)
+		}
+		lines, force := c.rewriteLines(d, own, def)
 		if d.Kind == KindSave && opt.Sentinel {
 			lines = nil
 		}

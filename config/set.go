@@ -36,6 +36,7 @@ func (e *SetError) Error() string {
 type SetContext struct {
 	AllowProtected bool // enable-protected-configs lets this client change protected directives
 	Loading        bool // a dataset is loading
+	Shared         bool // the values are the deployment's, not the server's own: Rewrite goes on writing those that they cover
 }
 
 // A change is one pair of a Set that has been looked up.
@@ -108,6 +109,11 @@ func (c *Config) Set(pairs [][2]string, ctx SetContext) error {
 	}
 	for _, ch := range changes {
 		c.isSet[ch.row] = true
+		if _, covered := c.covered[ch.row]; !ctx.Shared {
+			delete(c.covered, ch.row)
+		} else if !covered {
+			c.covered[ch.row] = ch.old
+		}
 	}
 	return nil
 }

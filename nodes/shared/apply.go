@@ -205,7 +205,7 @@ func (a *applier) set(name, value string) error {
 	cfg := a.o.Config
 	before, _ := cfg.Text(name)
 	configured := cfg.IsSet(name) && a.starting
-	if err := cfg.Set([][2]string{{name, value}}, config.SetContext{}); err != nil {
+	if err := cfg.Set([][2]string{{name, value}}, config.SetContext{Shared: true}); err != nil {
 		return err
 	}
 	a.settings[name], _ = cfg.Text(name)

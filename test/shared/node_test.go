@@ -221,3 +221,24 @@ func TestChangedPortDoesNotDropThePassword(t *testing.T) {
 	check(t, os.Rename(file, own))
 	contains(t, refusedAt(t, dir, port), "Loaded 2 shared entries")
 }
+
+// A failover sends CONFIG REWRITE, before or after the deletion.
+func TestRewriteSavesOnlyTheNodesOwnSettings(t *testing.T) {
+	t.Parallel()
+	n := deploy.Spec{Ours: true, File: []string{"timeout 5000"}}.Server(t)
+	k := at(t, n)
+	k.must("set", "config", "timeout", "6000", "maxmemory-policy", "allkeys-lru", "maxmemory-samples", "7")
+	k.must("set", "config", "timeout", "7000")
+	n.Must("CONFIG", "SET", "maxmemory-samples", "7")
+	n.Must("CONFIG", "REWRITE")
+	for _, name := range []string{"timeout", "maxmemory-policy", "maxmemory-samples"} {
+		k.must("delete", "config", name)
+	}
+	n.Must("CONFIG", "REWRITE")
+	check(t, n.Restart())
+	for name, want := range map[string]string{"timeout": "5000", "maxmemory-policy": "noeviction", "maxmemory-samples": "7"} {
+		if have := setting(n, name); have != want {
+			t.Errorf("%s is %s, want %s", name, have, want)
+		}
+	}
+}

@@ -131,11 +131,6 @@ func (p *planner) share(name string, targets, outside []target) {
 		}
 		return reportShared(d, result, targets, outside, progress)
 	})
-	for _, t := range targets {
-		if t.HasFile { // which also holds the value after a downgrade, or a change of the port
-			p.maybeRewrite(t.Address, true, p.Login)
-		}
-	}
 }
 
 // reportShared returns an error if a target has not got a change, unless it is one of outside.
