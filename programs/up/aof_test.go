@@ -69,7 +69,7 @@ func TestAOFOutlastsAStartWithoutIt(t *testing.T) {
 	p = started(t, append(args, "--", "--appendonly", "no")...)
 	p.await("is not loaded, although")
 	p.stop()
-	started(t, args...)
+	started(t, append(args, "--forget", "appendonly")...)
 	wantReply(t, ask(t, port, "GET", "a"), "kept")
 }
 
@@ -146,18 +146,6 @@ func TestSharedSnapshotIsNamed(t *testing.T) {
 	p := started(t, "replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", t.TempDir(),
 		"--", "--appendonly", "no", "--dir", t.TempDir())
 	p.await("overwrite each other's snapshot")
-}
-
-func TestSavedDirectivesThatDiscardDataAreNamed(t *testing.T) {
-	t.Parallel()
-	port := reserve(t, 1)
-	args := []string{"single", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", t.TempDir()}
-	p := started(t, append(args, "--", "--appendonly", "no", "--maxmemory", "1gb")...)
-	wantReply(t, ask(t, port, "CONFIG", "REWRITE"), "OK")
-	p.stop()
-	p = started(t, args...)
-	p.await("has appendonly no, perhaps from an earlier start")
-	p.await("has maxmemory 1gb, perhaps from an earlier start")
 }
 
 func TestReplicaOfAnEmptyMasterNamesTheStep(t *testing.T) {

@@ -5,6 +5,7 @@
 //	           ├─ directory    the data, and locks so that nobody starts a deployment twice
 //	           ├─ node         a process: kvorum server, kvorum sentinel or kvorum proxy
 //	           ├─ settings     whether a node's file or the directives win
+//	           ├─ remember     the directives of earlier starts
 //	           ├─ files        what a server will start with
 //	           ├─ health       what the nodes say about themselves
 //	           ├─ jointhealth  what is wrong between nodes that find themselves healthy

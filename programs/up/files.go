@@ -37,7 +37,6 @@ func (r *run) checkFiles(nodes []*node) error {
 		return err
 	}
 	r.warnOfSharedSnapshot(nodes)
-	r.warnOfSavedSettings(nodes)
 	for _, n := range nodes {
 		r.sayChoice(n)
 	}

@@ -10,10 +10,11 @@ cluster-aware. The kind proxy is a cluster with kvorum proxy in front of it.
 With sentinel and replication, the master endpoint (first port + 250) follows
 the master through failovers. The directive --requirepass also configures
 replicas, Sentinels and the proxy, and makes the dashboard require a login.
-Directives override the nodes' configuration files. CONFIG REWRITE saves them
-there for all later starts, and so can a failover or a dashboard action. A
-crashed node is restarted with the settings that were saved since the start,
-except those in a file given with --include.
+Directives override the nodes' configuration files. The directory keeps them for
+later starts, until others of the same names replace them, or --forget removes
+them. They then yield to what CONFIG REWRITE or you write into those files, and
+to shared settings. A crashed node is restarted with the settings that were
+saved since the start, except those in a file given with --include.
 `
 
 // Page returns the description of the program.
@@ -40,6 +41,7 @@ func Page() *usage.Page {
 			{Names: []string{"--tls"}, Help: "use TLS for all connections, with generated certificates"},
 			{Names: []string{"--dir"}, Value: "DIR", File: true,
 				Help: "data directory (~/.local/share/kvorum/KIND; KIND-PORT for another deployment of the same kind on another port)"},
+			{Names: []string{"--forget"}, Value: "NAME,...", Help: "remove directives of earlier starts, also from the nodes' configuration files"},
 			{Names: []string{"--detach"}, Help: "run in the background"},
 			{Names: []string{"--dashboard"}, Value: "N", Help: "port of the dashboard (first port + 240), or off"},
 		}}},

@@ -30,10 +30,12 @@ const (
 type node struct {
 	spec
 	dir    string
-	first  []string // directives of the deployment, for every node
-	args   []string // directives of the user, for servers
-	mark   string   // value of markDirective in this run
-	lock   *os.File // every node inherits it
+	first  []string   // directives of the deployment, for every node
+	typed  []string   // directives of the user's command line
+	kept   [][]string // directives of earlier starts
+	args   []string   // directives of the user, for servers: typed, and those of kept that it does not replace
+	mark   string     // value of markDirective in this run
+	lock   *os.File   // every node inherits it
 	cmd    *exec.Cmd
 	done   chan struct{} // closed when the process has ended
 	health healthConn

@@ -15,6 +15,7 @@ import (
 	"kvorum/base/vfs"
 	"kvorum/client"
 	"kvorum/config"
+	"kvorum/rules/shared"
 )
 
 // With requirepass, everybody who talks to the servers needs the password: this program, replicas, Sentinels, proxies and the
@@ -64,6 +65,9 @@ func (n *node) checkProtected() error {
 	if password, _ := directiveOf("requirepass", "", n.args); password == "" || !n.hasData() || !n.health.admitted || n.health.accepted != "" {
 		return nil
 	}
+	if _, typed := directiveOf("requirepass", "", n.typed); !typed && n.isShared(shared.User, shared.DefaultUser) {
+		return nil // a remembered password yields to it
+	}
 	place, _ := directiveOf("aclfile", n.configPath(), n.args)
 	if place == "" {
 		place = "the directives or in an included file"
@@ -71,34 +75,23 @@ func (n *node) checkProtected() error {
 	return fmt.Errorf(`node %d requires no password despite --requirepass: remove the line "user default ... nopass" in %s`, n.port, place)
 }
 
-// checkPasswords compares the password that the servers last had with those in the nodes' files, if the user's directives have none.
-// CONFIG REWRITE may have saved it on only some nodes, or have saved an earlier one.
-func (r *run) checkPasswords(nodes []*node) error {
+// checkPasswords returns an error if a replica would lack the password of its master, although all servers last had the same one.
+// CONFIG REWRITE may have saved a new one on only some nodes.
+func checkPasswords(nodes []*node) error {
 	var last, next []string
 	for _, n := range nodes {
-		if _, typed := directiveOf("requirepass", "", n.args); typed {
+		if _, typed := directiveOf("requirepass", "", n.typed); typed {
 			return nil
 		}
 		if n.hasData() {
 			last, next = append(last, passwordOf(n.dir)), append(next, n.nextConfig().String("requirepass"))
 		}
 	}
-	last, next = slices.Compact(last), slices.Compact(next)
-	const step = "Add -- --requirepass PASSWORD to set the password on all nodes, or -- --requirepass '' for none."
-	switch {
-	case len(last) != 1:
-	case len(next) > 1 && slices.ContainsFunc(nodes, func(n *node) bool { return n.cannotAuthenticate(nodes) }):
-		return errors.New("a replica could not authenticate to its master: the servers' configuration files have different passwords, or only some have one. " +
-			step + " That holds for one start; for all starts, make requirepass and masterauth agree in the nodes' " + configFile + ".")
-	case last[0] == "":
-	case len(next) > 1:
-		r.say("Warning: the servers last had a common password, and their configuration files have different ones, or only some have one. %s", step)
-	case next[0] == "":
-		r.say("Warning: the servers last had a password, and their configuration files have no requirepass. %s", step)
-	case next[0] != last[0]:
-		r.say("Warning: requirepass in the servers' configuration files is not the password that they last had. %s", step)
+	if len(slices.Compact(last)) > 1 || len(slices.Compact(next)) == 1 || !slices.ContainsFunc(nodes, func(n *node) bool { return n.cannotAuthenticate(nodes) }) {
+		return nil
 	}
-	return nil
+	return errors.New("a replica could not authenticate to its master: the servers have saved different passwords, or only some have one. " +
+		"Add -- --requirepass PASSWORD to set the password on all nodes, or --forget requirepass for none")
 }
 
 // cannotAuthenticate reports whether a node starts as a replica whose masterauth its master does not accept. In doubt it returns false.
@@ -126,7 +119,7 @@ func (n *node) cannotAuthenticate(nodes []*node) bool {
 
 // passwordHint returns advice for a start that stalls, if the cause may be a password that the user's directives lack; else "".
 func (r *run) passwordHint() string {
-	_, typed := directiveOf("requirepass", "", r.nodes[0].args)
+	_, typed := directiveOf("requirepass", "", r.nodes[0].typed)
 	if typed || !slices.ContainsFunc(r.nodes, func(n *node) bool { return n.health.accepted != "" }) {
 		return ""
 	}

@@ -214,21 +214,21 @@ func TestOccupantWithPassword(t *testing.T) {
 	}
 }
 
-// A start without the earlier --requirepass neither waits for replicas that cannot authenticate, nor silently restores an old password.
+// A start does not wait for a replica that cannot authenticate, and does not restore a password that an earlier rewrite has saved.
 func TestStartWithoutTheEarlierPassword(t *testing.T) {
 	t.Parallel()
-	port := reserve(t, 2)
-	args := []string{"replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", t.TempDir()}
-	for i, want := range []string{"only some have one", ""} {
-		p := started(t, append(args, "--", "--requirepass", "old")...)
-		wantReply(t, askWith(port+i, "old", "CONFIG", "REWRITE"), "OK")
-		p.stop()
-		if want != "" {
-			refusedStart(t, want, args...)
-		}
-	}
+	port, dir := reserve(t, 2), t.TempDir()
+	args := []string{"replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+	p := started(t, append(args, "--", "--requirepass", "old")...)
+	wantReply(t, askWith(port, "old", "CONFIG", "REWRITE"), "OK")
+	p.stop()
+	started(t, args...).stop()
 	started(t, append(args, "--", "--requirepass", "new")...).stop()
-	started(t, args...).await("is not the password that they last had")
+	p = started(t, args...)
+	wantReply(t, askWith(port, "new", "PING")+askWith(port+1, "new", "PING"), "PONGPONG")
+	p.stop()
+	editFile(t, nodeFile(dir, port, "kvorum.conf"), func(old string) string { return old + "requirepass third\n" })
+	refusedStart(t, "a replica could not authenticate", args...)
 }
 
 func TestReplicaWithAPasswordOfItsOwn(t *testing.T) {
@@ -243,7 +243,7 @@ func TestReplicaWithAPasswordOfItsOwn(t *testing.T) {
 	wantReply(t, askWith(port+1, "readers", "PING"), "PONG")
 }
 
-// An empty --requirepass leaves the password in the master's file.
+// An empty --requirepass goes on overriding the password in the master's file.
 func TestStartAfterAnEmptyPassword(t *testing.T) {
 	t.Parallel()
 	port := reserve(t, 2)
@@ -252,7 +252,8 @@ func TestStartAfterAnEmptyPassword(t *testing.T) {
 	wantReply(t, askWith(port, "old", "CONFIG", "REWRITE"), "OK")
 	p.stop()
 	started(t, append(args, "--", "--requirepass", "")...).stop()
-	refusedStart(t, "holds for one start", args...)
+	started(t, args...)
+	wantReply(t, ask(t, port, "PING")+ask(t, port+1, "PING"), "PONGPONG")
 }
 
 func TestChainedReplicaWithThePasswordOfItsMaster(t *testing.T) {

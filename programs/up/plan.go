@@ -175,6 +175,15 @@ func (d *deployment) files(s *spec, all []spec) map[string]string {
 	if s.role == isProxy {
 		return map[string]string{proxyFile: writtenOnce + "\n" + d.proxyConfig("")}
 	}
+	files := map[string]string{configFile: text(d.serverConfig(s))}
+	if d.isCluster() {
+		files["nodes.conf"] = d.clusterView(s, all)
+	}
+	return files
+}
+
+// serverConfig returns the lines with which the configuration of a server begins.
+func (d *deployment) serverConfig(s *spec) []string {
 	lines := []string{
 		writtenOnce,
 		"bind " + host, "port " + s.name(), "appendonly yes", "repl-diskless-sync-delay 0",
@@ -185,14 +194,13 @@ func (d *deployment) files(s *spec, all []spec) map[string]string {
 			lines = append(lines, d.witnessDirective())
 		}
 	}
-	if !d.isCluster() {
-		if s.role == isReplica {
-			lines = append(lines, fmt.Sprintf("replicaof %s %d", host, s.master))
-		}
-		return map[string]string{configFile: text(lines)}
+	if d.isCluster() {
+		return append(lines, "cluster-enabled yes", "cluster-config-file nodes.conf", "cluster-node-timeout 5000")
 	}
-	lines = append(lines, "cluster-enabled yes", "cluster-config-file nodes.conf", "cluster-node-timeout 5000")
-	return map[string]string{configFile: text(lines), "nodes.conf": d.clusterView(s, all)}
+	if s.role == isReplica {
+		lines = append(lines, fmt.Sprintf("replicaof %s %d", host, s.master))
+	}
+	return lines
 }
 
 // writtenOnce is the first line of the configuration of a node.

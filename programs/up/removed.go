@@ -40,8 +40,10 @@ func (r *run) supervisor() dashboard.Supervisor {
 	if r.proxy != nil && r.d.Kind == replication {
 		s.Endpoint = r.proxy.pool.Listen.Addr
 	}
-	for _, words := range directivesOf(r.nodes[0].args) {
+	for _, words := range directivesOf(r.nodes[0].typed) {
 		s.Directives = append(s.Directives, words[0])
+	}
+	for _, words := range directivesOf(r.nodes[0].args) {
 		if words[0] == "include" {
 			s.Includes = append(s.Includes, words[1])
 		}

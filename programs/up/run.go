@@ -41,6 +41,7 @@ type run struct {
 	page    *page        // nil unless the dashboard runs
 	plain   bool         // the nodes have the plain ports that plainOffset gives them
 
+	failed     []*node // all nodes, if the start has failed
 	unshared   unshared
 	succession succession
 	removal    sync.Mutex // keeps a poll from falling between the mark of a removed replica and its detachment, which would undo the mark
@@ -94,8 +95,9 @@ func (r *run) event(format string, args ...any) {
 	r.say("%s  %s", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
 }
 
-// begin starts all nodes and waits until they are healthy. It returns false if a signal came before.
-func (r *run) begin(args []string) (bool, error) {
+// begin starts all nodes and waits until they are healthy. It returns false if a signal came before. typed are the directives of the command
+// line, and forget the names after its --forget.
+func (r *run) begin(typed, forget []string) (healthy bool, err error) {
 	r.signals = make(chan os.Signal, 1)
 	signal.Notify(r.signals, syscall.SIGINT, syscall.SIGTERM)
 	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
@@ -107,11 +109,32 @@ func (r *run) begin(args []string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	r.plain = r.opensPlainPorts(args)
+	if slices.Contains(forget, "requirepass") {
+		typed = append([]string{"--requirepass", ""}, typed...) // which also reaches the user default, masterauth and the Sentinels
+	}
+	var all []*node
+	defer func() {
+		if err != nil {
+			r.failed = all
+		}
+	}()
+	for _, s := range r.d.nodes() {
+		n := &node{spec: s, dir: filepath.Join(r.dir, s.name()), typed: typed, mark: newMark(), lock: r.locks.nodes, health: healthConn{trust: trust}}
+		if err := n.recall(r.d, forget); err != nil {
+			return false, err
+		}
+		all = append(all, n)
+	}
+	return r.startNodes(all)
+}
+
+// startNodes gives the nodes the directives of the deployment, starts them, and returns what awaitHealthy does.
+func (r *run) startNodes(all []*node) (bool, error) {
+	r.plain = r.opensPlainPorts(all[0].args)
 	var proxy *node
 	var nodes []*node
-	for _, s := range r.d.nodes() {
-		n := &node{spec: s, dir: filepath.Join(r.dir, s.name()), args: args, mark: newMark(), lock: r.locks.nodes, health: healthConn{trust: trust}}
+	for _, n := range all {
+		s := n.spec
 		if s.role == isProxy {
 			proxy = n
 			continue
@@ -130,7 +153,7 @@ func (r *run) begin(args []string) (bool, error) {
 		}
 		nodes = append(nodes, n)
 	}
-	if err := errors.Join(r.checkFiles(nodes), r.checkPasswords(nodes)); err != nil {
+	if err := errors.Join(r.checkFiles(nodes), checkPasswords(nodes)); err != nil {
 		return false, err
 	}
 	if err := r.unshareDirectives(nodes); err != nil {

@@ -17,7 +17,7 @@ import (
 // A node has its settings from its configuration file and from the directives on its command line. CONFIG REWRITE merges both, and the
 // changes made at runtime, into the file. Which one wins depends on who starts the node:
 //
-//	the user types kvorum up      the directives; prepareConfig removes from the file what would override them
+//	the user types kvorum up      the directives, typed or remembered (remember.go); prepareConfig removes from the file what would override them
 //	kvorum up restarts a node     the file if it was rewritten since; otherwise the directives, as before
 //
 // A file that was only edited, or restored from a copy, may lack the directives, and the password among them. So each run adds a directive
@@ -25,6 +25,9 @@ import (
 
 // markDirective carries the mark. A server accepts and saves it, but it has no effect.
 const markDirective = "proc-title-template"
+
+// notRewritten are the directives that CONFIG REWRITE does not save, and dir: the node's own --dir would override the saved one.
+var notRewritten = []string{"rename-command", "include", "loadmodule", "dir"}
 
 func newMark() string { return "kvorum-up-" + rand.Text() }
 
@@ -44,6 +47,14 @@ func directivesOf(args []string) (list [][]string) {
 		list = append(list, wordsOf(line))
 	}
 	return list
+}
+
+// argsOf is the inverse of directivesOf.
+func argsOf(directives [][]string) (args []string) {
+	for _, words := range directives {
+		args = append(append(args, "--"+words[0]), words[1:]...)
+	}
+	return args
 }
 
 // directivesIn returns the lines of a configuration file, which need not exist, each as wordsOf does.
@@ -82,42 +93,7 @@ func (n *node) directives() []string {
 	if !n.rewritten() {
 		return all
 	}
-	var kept []string
-	for _, words := range directivesOf(all) {
-		// CONFIG REWRITE does not save these, and the node's own --dir would override the saved dir.
-		if slices.Contains([]string{"rename-command", "include", "loadmodule", "dir"}, words[0]) {
-			kept = append(append(kept, "--"+words[0]), words[1:]...)
-		}
-	}
-	return kept
-}
-
-// warnOfSavedSettings reports which servers start with a setting that discards data, although the user has not given it this time. A
-// failover rewrites the files, and so keeps the directives of one start for all later ones.
-func (r *run) warnOfSavedSettings(nodes []*node) {
-	for _, risky := range []struct{ name, safe, effect string }{
-		{"appendonly", "yes", "writes that no snapshot has are lost at a stop"},
-		{"maxmemory", "0", "above that, keys are evicted or writes are rejected"},
-		{"maxmemory-policy", "noeviction", "keys are evicted at maxmemory"},
-	} {
-		var ports []string
-		var shown string
-		for _, n := range nodes {
-			_, given := directiveOf(risky.name, "", n.args)
-			saved, _ := directiveOf(risky.name, n.configPath(), nil)
-			if n.hasData() && !given && saved != "" && !strings.EqualFold(saved, risky.safe) {
-				ports, shown = append(ports, n.name()), saved
-			}
-		}
-		advice := "Edit that file, or add"
-		if slices.ContainsFunc(nodes, func(n *node) bool { return n.hasData() && n.isShared(risky.name) }) {
-			advice = "It is a shared setting, too. To remove it, add"
-		}
-		if len(ports) > 0 {
-			r.say("Warning: the %s of %s has %s %s, perhaps from an earlier start: %s. %[7]s -- --%[3]s %[6]s.",
-				configFile, strings.Join(ports, ", "), risky.name, shown, risky.effect, risky.safe, advice)
-		}
-	}
+	return argsOf(slices.DeleteFunc(directivesOf(all), func(words []string) bool { return !slices.Contains(notRewritten, words[0]) }))
 }
 
 // prepareConfig makes the file of a server or a Sentinel yield to the user's directives, unless it already has them. A dir line

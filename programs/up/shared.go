@@ -20,10 +20,10 @@ func (n *node) sharedState() (path string, state shared.State) {
 	return path, state
 }
 
-// isShared reports whether a shared entry overrides a directive of a server's configuration file.
-func (n *node) isShared(name string) bool {
+// isShared reports whether a shared entry overrides a setting or a user of a server's configuration file.
+func (n *node) isShared(kind shared.Kind, name string) bool {
 	_, state := n.sharedState()
-	e, found := state.Set.Find(shared.Key{Kind: shared.Setting, Name: name})
+	e, found := state.Set.Find(shared.Key{Kind: kind, Name: name})
 	return found && !e.Deleted
 }
 
@@ -33,7 +33,7 @@ type unshared struct {
 	before map[*node]shared.State // of all servers: they pass the deletions on
 }
 
-// unshareDirectives deletes the shared settings that would override the user's directives. No server runs yet.
+// unshareDirectives deletes the shared settings that would override the typed directives. No server runs yet.
 func (r *run) unshareDirectives(nodes []*node) error {
 	r.unshared.before = map[*node]shared.State{}
 	for _, n := range nodes {
@@ -42,9 +42,9 @@ func (r *run) unshareDirectives(nodes []*node) error {
 		}
 		_, r.unshared.before[n] = n.sharedState()
 		var tombstones []shared.Entry
-		for _, words := range directivesOf(n.args) {
+		for _, words := range directivesOf(n.typed) {
 			name, _ := shared.SettingName(words[0])
-			if !n.isShared(name) || slices.ContainsFunc(tombstones, func(e shared.Entry) bool { return e.Name == name }) {
+			if !n.isShared(shared.Setting, name) || slices.ContainsFunc(tombstones, func(e shared.Entry) bool { return e.Name == name }) {
 				continue
 			}
 			tombstones = append(tombstones, shared.Entry{Key: shared.Key{Kind: shared.Setting, Name: name}, Deleted: true})

@@ -30,12 +30,18 @@ func (n *node) worksIn(dir string) bool {
 // checkSavedDir returns an error if the dir of a node's file, which up overrides, has newer data or none. It returns a warning
 // if the data are older, the deployment was copied or moved, or the user has chosen the directory.
 func (n *node) checkSavedDir() (warning string, err error) {
+	_, isChosen := directiveOf("dir", "", n.typed)
+	if dir, remembered := directiveOf("dir", "", n.args); remembered && !isChosen && n.hasData() {
+		if files, _ := os.ReadDir(within(n.dir, dir)); len(files) == 0 { // also if it is missing
+			return "", fmt.Errorf("an earlier start has named dir %s, which has no files. If it is not mounted, it may have the newest data of node %d.\n"+
+				"Mount it and start again, or name a directory with -- --dir, or give --forget dir", dir, n.port)
+		}
+	}
 	saved, found := directiveOf("dir", n.configPath(), nil)
 	if !found || !n.hasData() || n.worksIn(saved) {
 		return "", nil
 	}
 	saved, dir := within(n.dir, saved), n.workDir()
-	_, isChosen := directiveOf("dir", "", n.args)
 	state := datadir.Inspect(vfs.OS{}, n.nextConfig())
 	if datadir.SameDir(state.Source.Dir, saved) { // the server fetches its AOF from there
 		return "", nil

@@ -44,7 +44,7 @@ func TestNewerDataInASavedDirectoryStopTheStart(t *testing.T) {
 
 	// A newer snapshot does not make up for the AOF.
 	editFile(t, nodeFile(dir, port, "dump.rdb"), func(old string) string { return old })
-	choose(t, refusedStart(t, "has run with its data in "+elsewhere, args...), "load the newer files")
+	choose(t, refusedStart(t, "has run with its data in "+elsewhere, append(args, "--forget", "dir")...), "load the newer files")
 	started(t, args...)
 	wantReply(t, ask(t, port, "GET", "newer"), "2")
 	if kept, _ := filepath.Glob(nodeFile(dir, port, "replaced-*/appendonlydir/*.incr.aof")); len(kept) == 0 {
@@ -71,7 +71,10 @@ func TestFileFollowsAChosenDirectory(t *testing.T) {
 	wantReply(t, ask(t, port, "SET", "newest", "1"), "OK")
 	p.stop()
 	wantRun(t, 1, "typo", append(args, "--", "--dir", filepath.Join(base, "typo"))...)
-	refusedStart(t, "has run with its data in "+second, args...)
+	p = started(t, args...)
+	wantReply(t, ask(t, port, "GET", "newest"), "1")
+	p.stop()
+	refusedStart(t, "has run with its data in "+second, append(args, "--forget", "dir")...)
 }
 
 // The dir that CONFIG REWRITE has saved is corrected after a move, and in a copy.

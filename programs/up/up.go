@@ -35,6 +35,7 @@ type request struct {
 	detach bool
 	page   string   // value of --dashboard
 	args   []string // directives for servers
+	forget []string // names after --forget
 }
 
 var errHelp = errors.New("help")
@@ -53,6 +54,8 @@ func parse(args []string) (*request, error) {
 	set.StringVar(&r.page, "dashboard", "", "")
 	encrypted, synchronous := set.Bool("tls", false, ""), set.Bool("sync", false, "")
 	witness := set.Bool("witness", false, "")
+	var forget []string
+	set.Func("forget", "", func(list string) error { forget = append(forget, list); return nil })
 	for rest := args; len(rest) > 0; {
 		if err := set.Parse(rest); err != nil {
 			if errors.Is(err, flag.ErrHelp) {
@@ -99,6 +102,13 @@ func parse(args []string) (*request, error) {
 		}
 	}
 	r.want.TLS = *encrypted
+	for _, list := range forget {
+		names, err := parseForget(list)
+		if err != nil {
+			return nil, err
+		}
+		r.forget = append(r.forget, names...)
+	}
 	if r.given["dashboard"] {
 		if err := checkPagePort(r.page); err != nil {
 			return nil, err
@@ -185,8 +195,8 @@ func (r *request) up(out io.Writer) (err error) {
 	run.locks = locks
 	run.say("Starting %s.", d.describe())
 	run.sayLastKills()
-	defer func() { err = errors.Join(err, run.end(), run.reshareDirectives()) }()
-	healthy, err := run.begin(r.args)
+	defer func() { err = errors.Join(err, run.end(), run.reshareDirectives(), run.dropTyped()) }()
+	healthy, err := run.begin(r.args, r.forget)
 	if err != nil || !healthy {
 		return err
 	}
