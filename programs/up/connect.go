@@ -13,7 +13,10 @@ func (r *run) ways() string {
 		return r.endpoints("")
 	}
 	text := r.endpoints(" --askpass") + "\nClients must authenticate: add the password to these calls, as in password=... for Python.\n"
-	if r.d.Kind == sentinel {
+	switch {
+	case r.sentinelPassword() != "":
+		text += "The Sentinels require it too, as in sentinel_kwargs=dict(password=...).\n"
+	case r.d.Kind == sentinel:
 		text += "The Sentinels require no password: whoever reaches them can start a failover.\n"
 	}
 	return text
@@ -23,7 +26,7 @@ func (r *run) ways() string {
 func (r *run) endpoints(auth string) string {
 	lines := func(d *deployment) string {
 		option := auth
-		if d.Kind == sentinel { // the shell example talks to a Sentinel, which has no password
+		if d.Kind == sentinel && r.sentinelPassword() == "" { // the shell example talks to a Sentinel
 			option = ""
 		}
 		if d.TLS {
@@ -66,7 +69,7 @@ func (d *deployment) connect(auth string) string {
 		line("Java", fmt.Sprintf("new JedisCluster(new HostAndPort(%q, %d))", host, d.Port))
 	case sentinel:
 		first := d.Port + sentinelOffset
-		line("shell", fmt.Sprintf("%s cli -p %d SENTINEL GET-MASTER-ADDR-BY-NAME %s", os.Args[0], first, masterName))
+		line("shell", fmt.Sprintf("%s cli -p %d%s SENTINEL GET-MASTER-ADDR-BY-NAME %s", os.Args[0], first, auth, masterName))
 		line("Python", fmt.Sprintf("redis.sentinel.Sentinel([(%q, %d)]).master_for(%q)", host, first, masterName))
 		line("Node.js", fmt.Sprintf("new Redis({ sentinels: [{ host: '%s', port: %d }], name: '%s' })   // ioredis", host, first, masterName))
 		line("Go", fmt.Sprintf("redis.NewFailoverClient(&redis.FailoverOptions{MasterName: %q,\n%14sSentinelAddrs: []string{\"%s:%d\"}})", masterName, "", host, first))

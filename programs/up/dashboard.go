@@ -77,6 +77,7 @@ func (r *run) startPage(port string) error {
 		}
 		o.Survey.Login.TLS, o.Survey.SentinelLogin.TLS = n.health.trust, n.health.trust
 	}
+	o.Survey.SentinelLogin.Password = r.sentinelPassword()
 	password, agreed := r.commonPassword()
 	remark := ""
 	if !agreed {

@@ -187,6 +187,16 @@ func (r *run) commonPassword() (password string, agreed bool) {
 	return passwords[0], true
 }
 
+// sentinelPassword returns the password that the Sentinels require; "" for none.
+func (r *run) sentinelPassword() string {
+	for _, n := range r.nodes {
+		if n.role == isSentinel && n.health.admitted {
+			return n.health.accepted
+		}
+	}
+	return ""
+}
+
 // setProxyPassword notes the servers' password for the proxy of kvorum up proxy, and writes it to redis_auth. It returns false, and leaves
 // the file alone, if the user has edited it.
 func (r *run) setProxyPassword(n *node, password string) (generated bool, err error) {

@@ -267,3 +267,39 @@ func TestChainedReplicaWithThePasswordOfItsMaster(t *testing.T) {
 	}
 	started(t, args...).await("Healthy")
 }
+
+// The Sentinels follow each change of the password, but not that of a start that fails. They fail over with it, and the endpoint follows.
+func TestSentinelsRequireThePassword(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 3), t.TempDir()
+	args := []string{"sentinel", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+	started(t, args...).stop()
+	started(t, append(args, "--", "--requirepass", "old")...).stop()
+	started(t, append(args, "--", "--requirepass", "new")...).stop()
+	refusedStart(t, "exited with status", append(args, "--", "--requirepass", "failed", "--maxmemroy", "1gb")...)
+	p := started(t, args...)
+	for sentinel := port + 20000; sentinel < port+20003; sentinel++ {
+		wantReply(t, ask(t, sentinel, "SENTINEL", "REMOVE", "mymaster"), "NOAUTH")
+		wantReply(t, askWith(sentinel, "old", "PING"), "WRONGPASS")
+	}
+	crash(t, p, port, "new")
+	until(t, "for a write through the endpoint", p, func() bool { return askWith(port+plainOffset, "new", "SET", "a", "1") == "OK" })
+	until(t, "that the former master is a replica", p, func() bool {
+		_, status := run(t, "status", "--dir", dir)
+		return status == 0
+	})
+	p.stop()
+
+	started(t, append(args, "--forget", "requirepass")...)
+	wantReply(t, ask(t, port+20000, "PING"), "PONG")
+}
+
+func TestSentinelsOfAnEarlierReleaseStayOpen(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 3), t.TempDir()
+	args := []string{"sentinel", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+	started(t, args...).stop()
+	editFile(t, filepath.Join(dir, "deployment.json"), func(old string) string { return strings.Replace(old, `,"sentinel_auth":true`, "", 1) })
+	started(t, append(args, "--", "--requirepass", "secret")...).await("The Sentinels require no password")
+	wantReply(t, ask(t, port+20000, "PING"), "PONG")
+}

@@ -42,6 +42,9 @@ type deployment struct {
 	Sync     bool   `json:"sync,omitempty"` // the servers begin with min-sync-replicas 1
 
 	Witness bool `json:"witness,omitempty"`
+
+	// SentinelAuth says that requirepass also protects the Sentinels. The clients of a directory of an earlier release send them no password.
+	SentinelAuth bool `json:"sentinel_auth,omitempty"`
 }
 
 // role is what a node is when the deployment is new.
@@ -60,6 +63,7 @@ type spec struct {
 	port   int
 	role   role
 	master int    // port of the master of a replica
+	auth   bool   // a Sentinel gets requirepass
 	id     string // the node's ID in a cluster or among Sentinels
 }
 
@@ -146,7 +150,7 @@ func (d *deployment) nodes() []spec {
 	}
 	if d.Kind == sentinel {
 		for i := range sentinelCount {
-			list = append(list, spec{port: d.Port + sentinelOffset + i, role: isSentinel})
+			list = append(list, spec{port: d.Port + sentinelOffset + i, role: isSentinel, auth: d.SentinelAuth})
 		}
 	}
 	if d.Kind == proxied {

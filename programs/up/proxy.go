@@ -91,10 +91,11 @@ func (r *run) proxyPool(port, master int) (proxy.PoolOptions, error) {
 	trust := r.nodes[0].health.trust
 	o := proxy.PoolOptions{
 		Name: masterName, Kind: proxy.Sentinels, Timeout: proxyTimeout, SlowerThan: 10 * time.Millisecond, SlowlogMax: slowlogMax, CloseOnLoss: true,
-		Listen:  netloop.ListenOptions{Network: "tcp", Addr: client.Address(host, port), Backlog: backlog},
-		Place:   place.Options{Servers: []place.Server{{Name: masterName, Host: host, Port: master, Weight: 1}}},
-		Clients: proxy.ClientOptions{ServerUsers: true, CheckEachLogin: true},
-		Access:  proxy.Access{TLS: trust, Password: r.nodeAt(master).health.accepted}, SentinelAccess: proxy.Access{TLS: trust},
+		Listen:         netloop.ListenOptions{Network: "tcp", Addr: client.Address(host, port), Backlog: backlog},
+		Place:          place.Options{Servers: []place.Server{{Name: masterName, Host: host, Port: master, Weight: 1}}},
+		Clients:        proxy.ClientOptions{ServerUsers: true, CheckEachLogin: true},
+		Access:         proxy.Access{TLS: trust, Password: r.nodeAt(master).health.accepted},
+		SentinelAccess: proxy.Access{TLS: trust, Password: r.sentinelPassword()},
 	}
 	for _, n := range r.nodes {
 		if n.role == isSentinel {

@@ -148,6 +148,9 @@ func (r *run) startNodes(all []*node) (bool, error) {
 			n.first = append(n.first, plainDirective, "0") // CONFIG REWRITE may have written the port of an earlier start
 		}
 		n.first = append(n.first, n.passwordArgs()...)
+		if password, found := directiveOf("requirepass", "", n.args); found && s.auth {
+			n.first = append(n.first, "--requirepass", password)
+		}
 		if s.role == isWitness {
 			n.first = append(n.first, witnessLogin(nodes[0])...)
 		}

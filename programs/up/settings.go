@@ -112,7 +112,7 @@ func (n *node) prepareConfig() error {
 	password, hasPassword := directiveOf("requirepass", "", n.args)
 	typedUsers := map[string]bool{}
 	for _, words := range directivesOf(n.args) {
-		if words[0] == "user" {
+		if words[0] == "user" && n.hasData() {
 			typedUsers[words[1]] = true
 		}
 	}
@@ -121,7 +121,7 @@ func (n *node) prepareConfig() error {
 	var text, tail strings.Builder
 	for line := range strings.Lines(string(old)) {
 		words := wordsOf(line)
-		isUser := words[0] == "user" && n.hasData()
+		isUser := words[0] == "user" && (n.hasData() || n.auth)
 		switch {
 		case words[0] == "dir" && !n.worksIn(words[1]) && hasWorkDir:
 			text.WriteString(configLine([]string{"dir", n.workDir()}))

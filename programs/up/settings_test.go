@@ -262,7 +262,7 @@ func TestSentinelKeepsItsUser(t *testing.T) {
 	args := []string{"sentinel", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir, "--",
 		"--requirepass", "secret", "--user", "watcher", "on", ">own", "~*", "&*", "+@all"}
 	p := started(t, args...)
-	wantReply(t, ask(t, port+20000, "SENTINEL", "SET", "mymaster", "auth-user", "watcher", "auth-pass", "own"), "OK")
+	wantReply(t, askWith(port+20000, "secret", "SENTINEL", "SET", "mymaster", "auth-user", "watcher", "auth-pass", "own"), "OK")
 	p.stop()
 	p = started(t, args...)
 	until(t, "that the Sentinel authenticates as its user", p, func() bool {

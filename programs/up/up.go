@@ -101,7 +101,7 @@ func parse(args []string) (*request, error) {
 			*to.to = *to.from
 		}
 	}
-	r.want.TLS = *encrypted
+	r.want.TLS, r.want.SentinelAuth = *encrypted, r.want.Kind == sentinel
 	for _, list := range forget {
 		names, err := parseForget(list)
 		if err != nil {
