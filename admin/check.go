@@ -25,7 +25,7 @@ func (op Check) run(s *session) error {
 		_ = s.checkGroups() // a master that commits nothing refuses to count its keys; the check fails either way
 		return err
 	}
-	if err := s.chooseMisplacedToDelete(); err != nil {
+	if err := s.decideOnMisplaced(); err != nil {
 		return err
 	}
 	err := s.inspect(true)

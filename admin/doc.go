@@ -8,7 +8,7 @@
 // A session belongs to one goroutine. Work on several nodes at once goes through topology.AskAll, which waits for all.
 //
 // M1: no operation changes anything before its plan has been printed and accepted. M2: every wait for a node
-// has a limit.
+// has a limit. M3: an operation that foresees harm to keys ends with a Refusal, unless it is forced or finishes an open slot.
 //
 // The package must not parse command lines, handle signals, or take its options from the environment.
 package admin

@@ -45,7 +45,9 @@ func (op Drain) run(s *session) error {
 			}
 		}
 	}
-	s.reviewTransfers(slices.Concat(plans...))
+	if err := s.reviewTransfers(slices.Concat(plans...)); err != nil {
+		return err
+	}
 	for i, from := range drained {
 		if err := s.carryOrShow(plans[i]); err != nil {
 			return err

@@ -22,7 +22,11 @@ func (op Fix) run(s *session) error {
 	if s.DryRun {
 		s.wouldDo("the repairs below are only shown.")
 	}
-	return Check{Node: op.Node}.run(s)
+	err := Check{Node: op.Node}.run(s)
+	if s.DryRun {
+		s.showFindings(s.risksOf(s.foreseen), "%s")
+	}
+	return err
 }
 
 // mayFix returns an error if masters are missing: their slots look as if nobody served them, and a repair
@@ -142,7 +146,7 @@ func (s *session) fixAllOpen(open []int) error {
 		}
 	}
 	if !s.DryRun { // which is reviewed at its end
-		s.reviewTransfers(s.openTransfers())
+		s.showFindings(s.risksOf(migrations(s.openTransfers())), "%s")
 	}
 	s.shareEpoch()
 	served := s.covered()

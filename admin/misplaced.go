@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"errors"
 	"slices"
 	"strconv"
 
@@ -32,43 +31,85 @@ func (m *misplaced) deletes(n *node, number int) bool {
 	return slots != nil && slots.Has(number)
 }
 
-// chooseMisplacedToDelete decides, before a repair changes anything, which keys it deletes instead of moving them. Only the operator can
-// know that. One at a terminal is asked; for a script the keys are moved.
-//
-// COMPAT: fix-misplaced: redis-cli moves them without a question.
-func (s *session) chooseMisplacedToDelete() error {
-	if !s.repair || s.misplaced.choice == moveMisplaced {
+// decideOnMisplaced decides, before a repair changes anything, whether it moves misplaced keys or deletes them. Only the operator can
+// know which is right. Without that choice the repair only finishes the other open slots, and ends with a Refusal.
+func (s *session) decideOnMisplaced() error {
+	if !s.repair {
 		return nil
 	}
+	found, err := s.findMisplaced(func(*node) *slot.Set { return everySlot() })
+	if err != nil {
+		return err
+	}
+	if s.misplaced.choice == deleteMisplaced {
+		s.misplaced.outdated = map[string]*slot.Set{}
+		for _, one := range found {
+			s.misplaced.outdated[one.node.ID] = &one.slots
+		}
+		return nil
+	}
+
+	refusal := s.reviewMisplaced(found)
+	if refusal == nil {
+		return nil
+	}
+	if open := withoutSlotsOf(found, s.openSlots()); len(open) > 0 {
+		if err := s.fixAllOpen(open); err != nil {
+			return err
+		}
+	}
+	return refusal
+}
+
+// findMisplaced returns the misplaced keys that the masters have, each among some slots.
+func (s *session) findMisplaced(among func(*node) *slot.Set) (list []*stray, err error) {
 	var lines []nodetable.Node
 	for _, n := range s.masters() {
 		lines = append(lines, n.Node)
 	}
-	settled, undecided := plan.SettledSlots(lines), false
-	s.misplaced.outdated = map[string]*slot.Set{}
+	settled := plan.SettledSlots(lines)
 	for _, n := range s.masters() {
-		found, err := n.straysIn(settled)
-		switch {
-		case err != nil:
-			return err
-		case found.keys == 0:
-		case s.misplaced.choice == deleteMisplaced:
-			s.misplaced.outdated[n.ID] = &found.slots
-		default:
-			s.warn("*** %d keys are misplaced. %s\n", found.keys, plan.Collection(n.address(), &found.slots))
-			undecided = true
+		slots := among(n)
+		for i := range slots {
+			slots[i] &= settled[i]
+		}
+		if slots.Len() == 0 {
+			continue
+		}
+		found, err := n.straysIn(slots)
+		if err != nil {
+			return nil, err
+		}
+		if found.keys > 0 {
+			list = append(list, found)
 		}
 	}
-	if !undecided {
-		return nil
-	}
+	return list, nil
+}
 
-	s.warn("*** --misplaced delete deletes them instead. After a migration that was not finished they are the only copies.\n")
-	attended := s.ReadSecret != nil && !s.Yes
-	if attended && !s.DryRun && !s.confirm("Let clients see them?") {
-		return errors.New("*** Nothing was changed. Add --misplaced move or --misplaced delete.")
+// reviewMisplaced returns a Refusal if misplaced keys must not move to the owners of their slots.
+func (s *session) reviewMisplaced(found []*stray) error {
+	var findings plan.Findings
+	var moves changes
+	for _, one := range found {
+		if s.misplaced.choice != moveMisplaced {
+			findings = append(findings, plan.Collection(one.node.address(), &one.slots))
+		}
+		for number := one.slots.Next(0); number < slot.Count; number = one.slots.Next(number + 1) {
+			moves.add(Collect, one.node, s.ownerOf(number), number)
+		}
 	}
-	return nil
+	if !s.DryRun || !s.Force { // else the end of the dry run shows them
+		findings = append(findings, slices.DeleteFunc(s.risksOf(moves), func(f plan.Finding) bool { return !f.Grave })...)
+	}
+	return s.refuseGrave(findings)
+}
+
+// withoutSlotsOf removes the slots of some misplaced keys from a list.
+func withoutSlotsOf(found []*stray, slots []int) []int {
+	return slices.DeleteFunc(slots, func(number int) bool {
+		return slices.ContainsFunc(found, func(one *stray) bool { return one.slots.Has(number) })
+	})
 }
 
 // deleteOutdated deletes the keys that a node has in a slot that it imports in vain.

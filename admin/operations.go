@@ -24,7 +24,7 @@ type Info struct{ Node string }
 // Fix repairs what Check finds. Its dry run fails if there is something to repair.
 type Fix struct {
 	Node      string
-	Misplaced string // one of MisplacedChoices; "" moves misplaced keys after a warning
+	Misplaced string // one of MisplacedChoices; "" refuses to move misplaced keys, unless Options.Force is set
 }
 
 // Reshard migrates slots to one master. It asks for the fields that are empty.

@@ -28,8 +28,15 @@ type Change struct {
 	fromID, toID string
 }
 
+// changes has one Change for each kind and pair of nodes.
+type changes []Change
+
 // foresee notes what is to happen to slots. from and to may be nil.
 func (s *session) foresee(kind ChangeKind, from, to *node, slots ...int) {
+	s.foreseen.add(kind, from, to, slots...)
+}
+
+func (list *changes) add(kind ChangeKind, from, to *node, slots ...int) {
 	change := Change{Kind: kind}
 	if from != nil {
 		change.From, change.fromID = from.address(), from.ID
@@ -37,12 +44,12 @@ func (s *session) foresee(kind ChangeKind, from, to *node, slots ...int) {
 	if to != nil {
 		change.To, change.toID = to.address(), to.ID
 	}
-	at := slices.IndexFunc(s.foreseen, func(c Change) bool { return c.Kind == kind && c.From == change.From && c.To == change.To })
+	at := slices.IndexFunc(*list, func(c Change) bool { return c.Kind == kind && c.From == change.From && c.To == change.To })
 	if at < 0 {
-		at = len(s.foreseen)
-		s.foreseen = append(s.foreseen, change)
+		at = len(*list)
+		*list = append(*list, change)
 	}
 	for _, number := range slots {
-		s.foreseen[at].Slots.Add(number)
+		(*list)[at].Slots.Add(number)
 	}
 }

@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"errors"
-
 	"kvorum/admin/plan"
 	"kvorum/admin/wire"
 	"kvorum/base/slot"
@@ -20,19 +18,25 @@ const (
 // Measures are the values of Rebalance.By.
 var Measures = []string{bySlots, byKeys, byBytes, byRequests}
 
-// finishMoves ends the moves of slots that an earlier command has begun.
+// finishMoves ends the moves of slots that an earlier command has begun. A slot that a node imports and its owner does not migrate is
+// no such move: a node that starts with keys of other nodes' slots marks them so.
 func (s *session) finishMoves() error {
 	open := s.openSlots()
-	if err := s.confirmLoneImports(); err != nil {
+	found, err := s.findMisplaced(importedSlots)
+	if err != nil {
 		return err
+	}
+	refusal := s.reviewMisplaced(found)
+	if refusal != nil {
+		open = withoutSlotsOf(found, open)
 	}
 	for _, number := range open {
 		if err := s.fixOpen(number); err != nil {
 			return err
 		}
 	}
-	if len(open) == 0 {
-		return nil
+	if len(open) == 0 || refusal != nil {
+		return refusal
 	}
 	if err := s.open(s.nodes[0]); err != nil {
 		return err
@@ -40,32 +44,12 @@ func (s *session) finishMoves() error {
 	return s.awaitUndisturbed()
 }
 
-// confirmLoneImports asks before the repair of slots that a node imports and their owner does not migrate. A node that starts with keys
-// of other nodes' slots marks them so.
-func (s *session) confirmLoneImports() error {
-	for _, n := range s.masters() {
-		var lone slot.Set
-		for _, open := range n.Importing {
-			if owner := s.ownerOf(open.Slot); owner != nil && !isOpen(owner.Migrating, open.Slot) {
-				lone.Add(open.Slot)
-			}
-		}
-		if lone.Len() == 0 {
-			continue
-		}
-		found, err := n.straysIn(&lone)
-		if err != nil {
-			return err
-		}
-		if found.keys == 0 {
-			continue
-		}
-		s.warn("*** Node %s has %d keys in slots that nobody migrates to it. %s\n", n.address(), found.keys, eitherKind)
-		if !s.Yes && !s.confirm("Let clients see them?") {
-			return errors.New("*** Nothing was changed. To discard the keys, run kvorum cluster fix --misplaced delete.")
-		}
+func importedSlots(n *node) *slot.Set {
+	slots := &slot.Set{}
+	for _, open := range n.Importing {
+		slots.Add(open.Slot)
 	}
-	return nil
+	return slots
 }
 
 // measure returns what each slot costs: its keys, or its part of the memory or of the requests of its
@@ -123,6 +107,8 @@ func (s *session) rebalanceLoad(op Rebalance, masters []*plan.Weighted) error {
 		s.warn("*** No rebalancing needed! The %s of all nodes are within the %.2f%% threshold.\n", op.By, op.Threshold)
 		return nil
 	}
-	s.reviewTransfers(s.transfers(moves))
+	if err := s.reviewTransfers(s.transfers(moves)); err != nil {
+		return err
+	}
 	return s.carryOrShow(s.transfers(moves))
 }

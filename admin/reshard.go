@@ -45,11 +45,7 @@ func (op Reshard) run(s *session) error {
 		return usageError("*** No source nodes given, operation aborted.")
 	}
 	moves := s.showPlan(sources, to, op.Slots)
-	s.reviewTransfers(s.transfers(moves))
-	if err := s.checkRevivesNothing(s.transfers(moves)); err != nil {
-		return err
-	}
-	if err := s.confirmDiscards(s.transfers(moves)); err != nil {
+	if err := s.reviewTransfers(s.transfers(moves)); err != nil {
 		return err
 	}
 	if s.DryRun {
@@ -206,7 +202,9 @@ func (op Rebalance) run(s *session) error {
 		}
 	}
 	work := s.chooseSlots(plan.Transfers(masters))
-	s.reviewTransfers(work)
+	if err := s.reviewTransfers(work); err != nil {
+		return err
+	}
 	return s.carryOrShow(work)
 }
 
@@ -257,12 +255,6 @@ func (s *session) chooseSlots(list []plan.Transfer) (work []*transfer) {
 
 // carryOrShow carries out transfers, or only shows them.
 func (s *session) carryOrShow(work []*transfer) error {
-	if err := s.checkRevivesNothing(work); err != nil {
-		return err
-	}
-	if err := s.confirmDiscards(work); err != nil {
-		return err
-	}
 	if !s.Simulate && !s.DryRun {
 		return s.carry(work, slotMarks)
 	}

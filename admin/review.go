@@ -15,8 +15,9 @@ import (
 	"kvorum/resp"
 )
 
-// Before an operation changes anything, the checks of package plan review it. Their findings never stop it or ask a question: scripts
-// run these operations unattended.
+// Before an operation changes anything, the checks of package plan review it. They ask no question, because scripts run these
+// operations unattended. A grave finding about keys that move ends the operation with a Refusal, and the others are warnings.
+// An open slot is finished whatever they find: half of its keys are at the target already.
 
 // showFindings hands findings to the front end. By default they go to standard error, so that standard output stays that of redis-cli.
 func (s *session) showFindings(findings plan.Findings, format string) {
@@ -70,21 +71,31 @@ func (s *session) examine(ids ...string) map[string]*plan.Server {
 	return servers
 }
 
-// reviewTransfers notes transfers as changes, and shows their risks. Run does that at the end of a dry run.
-func (s *session) reviewTransfers(list []*transfer) {
-	s.foreseen = nil // what --resume has finished is done
-	for _, t := range list {
-		s.foresee(Migrate, t.from, t.to, t.slots...)
+// reviewTransfers notes transfers as changes, and returns an error if they must not begin.
+func (s *session) reviewTransfers(list []*transfer) error {
+	s.foreseen = migrations(list) // what --resume has finished is done
+	risks := s.risksOf(s.foreseen)
+	revivals, err := s.revivals(list)
+	if err != nil {
+		return err
 	}
-	if !s.DryRun {
-		s.reviewChanges()
+	if err := s.refuseGrave(append(risks, revivals...)); err != nil {
+		return err
 	}
+	return s.confirmDiscards(list)
 }
 
-// reviewChanges shows the risks of the foreseen changes of slots.
-func (s *session) reviewChanges() {
+func migrations(list []*transfer) (moves changes) {
+	for _, t := range list {
+		moves.add(Migrate, t.from, t.to, t.slots...)
+	}
+	return moves
+}
+
+// risksOf returns the risks of some changes of slots.
+func (s *session) risksOf(list changes) plan.Findings {
 	var involved []string
-	for _, c := range s.foreseen {
+	for _, c := range list {
 		if c.Kind == Migrate || c.Kind == Collect {
 			involved = append(involved, c.fromID, c.toID)
 		}
@@ -93,17 +104,18 @@ func (s *session) reviewChanges() {
 
 	var flows []plan.Flow
 	counts := slotCounts{}
-	for _, c := range s.foreseen {
+	for _, c := range list {
 		if to := servers[c.toID]; to != nil && c.Slots.Len() > 0 {
 			flow := plan.Flow{From: servers[c.fromID], To: to, Slots: c.Slots.Len(), Strays: c.Kind == Collect}
-			if from := s.byID(c.fromID); from != nil && c.Kind == Migrate && to.Memory.Max > 0 {
-				flow.KeyShare = counts.share(from, &c.Slots)
+			if from := s.byID(c.fromID); from != nil && to.Memory.Max > 0 {
+				flow.KeyShare, flow.Counted = counts.share(from, &c.Slots)
+				flow.Counted = flow.Counted && flow.From.Keys() == flow.From.Databases[0]
 			}
 			flows = append(flows, flow)
 		}
 	}
 	byAddress := func(a, b *plan.Server) int { return cmp.Compare(a.Address, b.Address) }
-	s.showFindings(plan.Migration(slices.SortedFunc(maps.Values(servers), byAddress), flows), "%s")
+	return plan.Migration(slices.SortedFunc(maps.Values(servers), byAddress), flows)
 }
 
 // reviewRemoval shows the risks of del-node, and returns the node as they have seen it.

@@ -27,6 +27,9 @@ type Options struct {
 	CoverSlots bool // also give unserved slots to masters without a question: the user has accepted the dry run
 	Resume     bool // first finish the slot migrations or the import that were interrupted
 
+	Force       bool   // go on where the operation would end with a Refusal. Yes does not imply it
+	ForceOption string // how the user sets Force, if not by --force
+
 	SearchOwners    bool // checks look for slots with several owners
 	WithUnreachable bool // repair although masters are unreachable: their slots go to others, without their keys
 	// Abandon has the IDs of the only masters whose slots WithUnreachable may give away; nil allows any.
@@ -41,6 +44,7 @@ type Options struct {
 	IgnoreStandbys   bool // migrate or reassign slots although standbys may lose their keys
 
 	// Found, if set, gets the risks before a change and the losses after it. Otherwise they are warnings on Err.
+	// Those of a Refusal are only in the error.
 	Found func(plan.Finding)
 
 	// CatchInterrupt, if set, derives the context of a phase that must stop in order: joining a new cluster, migrating slots, importing.
@@ -59,9 +63,6 @@ func Run(ctx context.Context, op Operation, o Options) ([]Change, error) {
 	err := op.run(s)
 	if errors.Is(err, wire.ErrNoAnswer) && isRepeatable(op) {
 		err = fmt.Errorf("%w\nRun the command again when that node is back, or has been replaced.", err)
-	}
-	if s.DryRun {
-		s.reviewChanges()
 	}
 	s.close()
 	if err != nil {

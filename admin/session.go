@@ -28,7 +28,7 @@ type session struct {
 	standbys           []*node         // in neither list, before includeStandbys
 	unreachableMasters int             // number of masters in unreachableNodes
 	problems           []string        // what check has found
-	foreseen           []Change        // what the operation is to do to slots
+	foreseen           changes         // what the operation is to do to slots
 	lossy              bool            // a target may have lost keys
 	epochShared        bool            // shareEpoch has waited already
 	ctx                context.Context // ends when somebody interrupts the operation
@@ -216,7 +216,7 @@ func (s *session) openFrom(address string) error {
 	if err != nil {
 		return err
 	}
-	if err := s.open(first); err != nil || !s.Resume || s.DryRun {
+	if err := s.open(first); err != nil || !s.Resume || s.DryRun || s.repair { // a repair finishes them anyway
 		return err
 	}
 	return s.finishMoves()

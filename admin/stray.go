@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"kvorum/admin/plan"
 	"kvorum/base/slot"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
@@ -134,12 +135,9 @@ func everySlot() *slot.Set { return slotmove.Set([]slot.Range{{First: 0, Last: s
 // cleanupMax is how long a node may pause in deleting the keys of slots that it has just lost.
 const cleanupMax = 5 * time.Second
 
-// revival is the refusal of checkRevivesNothing, which no further attempt gets past.
-type revival struct{ error }
-
-// checkRevivesNothing returns an error if the target of a transfer has invisible keys in a slot that it is to get. Comparing them with
-// the owner's would not do: clients may delete a key there until the slot has moved, and the outdated copy would be served again.
-func (s *session) checkRevivesNothing(list []*transfer) error {
+// revivals finds the targets of some transfers that have invisible keys in slots that they are to get. Comparing them with the
+// owner's would not do: clients may delete a key there until the slot has moved, and the outdated copy would be served again.
+func (s *session) revivals(list []*transfer) (findings plan.Findings, err error) {
 	incoming, targets := map[*node]*slot.Set{}, []*node{}
 	for _, t := range list {
 		if incoming[t.to] == nil {
@@ -152,19 +150,27 @@ func (s *session) checkRevivesNothing(list []*transfer) error {
 	for _, n := range targets {
 		found, err := s.lastingStrays(n, incoming[n])
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if found.keys == 0 {
-			continue
+		if found.keys > 0 {
+			f := plan.Revival(n.address(), found.keys)
+			f.Grave = !s.Replace // which says that the target has keys
+			findings = append(findings, f)
 		}
-		problem := fmt.Sprintf("*** Node %s has %d keys in slots that it is to get. %s", n.address(), found.keys, eitherKind)
-		if s.Replace {
-			s.warn("%s\n", problem)
-			continue
-		}
-		return revival{fmt.Errorf("%s These slots were not moved. kvorum cluster fix keeps the keys, and with --misplaced delete discards them.", problem)}
 	}
-	return nil
+	if findings != nil && s.Force {
+		s.Replace = true // or MIGRATE would fail in the middle of a slot
+	}
+	return findings, nil
+}
+
+// checkRevivesNothing returns a Refusal if there are revivals.
+func (s *session) checkRevivesNothing(list []*transfer) error {
+	findings, err := s.revivals(list)
+	if err != nil {
+		return err
+	}
+	return s.refuseGrave(findings)
 }
 
 // lastingStrays is straysIn without the keys that a master deletes by itself, because it has just lost their slots. Except in

@@ -92,7 +92,7 @@ func (s *session) persevere(list []*transfer, display style, interrupted func() 
 			if err == nil {
 				err = s.checkRevivesNothing(list) // the target may have restarted from an old snapshot
 			}
-			if errors.As(err, new(revival)) {
+			if errors.As(err, new(*Refusal)) {
 				return err
 			}
 			if countSlots(list) < before {

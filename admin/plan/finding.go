@@ -22,10 +22,15 @@ func (k Kind) Inherent() bool {
 	return k == LeftWithoutSlots || k == ReplicaReset || k == ReplicasReassigned
 }
 
-// IsAboutMemory reports whether a finding says that data may not fit into a target.
-func (k Kind) IsAboutMemory() bool {
-	return k == ExceedsMaxmemory || k == ExceedsSystemMemory || k == MayExceedMaxmemory
+// remedies has the keys of the sentences that Remedy returns.
+var remedies = map[Kind]string{
+	ExceedsMaxmemory: "remedy.memory", ExceedsSystemMemory: "remedy.memory", MayExceedMaxmemory: "remedy.memory",
+	WeakerPersistence: "remedy.persistence", AsynchronousTarget: "remedy.async",
+	RevivesKeys: "remedy.misplaced", RevivesKeysOfTarget: "remedy.misplaced",
 }
+
+// Remedy returns what to do about a Grave finding of Migration, Collection or Revival.
+func (k Kind) Remedy() text.Phrase { return text.Say(remedies[k]) }
 
 // IsLoss reports whether a finding says what has happened to a target, and not what may happen.
 func (k Kind) IsLoss() bool { return strings.HasPrefix(string(k), "loss.") }

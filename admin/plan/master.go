@@ -13,7 +13,7 @@ func (fs *Findings) weakerPersistence(master *Server, holders ...*Server) {
 	own := master.Settings.Durability
 	better := where(holders, func(s *Server) bool { return s.Settings.Durability > own })
 	if own != UnknownDurability && len(better) > 0 {
-		fs.add("risk.persistence.weaker", master.Address, better[0].Address)
+		fs.add(WeakerPersistence, master.Address, better[0].Address)
 	}
 }
 

@@ -1,10 +1,12 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
 	"kvorum/client/topology/nodetable"
 )
@@ -14,13 +16,21 @@ type Flow struct {
 	From, To *Server // From is nil for slots that had no owner
 	Slots    int
 	KeyShare float64 // the part of From's keys that is in these slots; 0 if they were not counted
+	Counted  bool    // KeyShare is about all of From's keys, so the number of slots adds nothing to the estimate
 	Strays   bool    // To owns the slots already
 }
+
+// A target keeps keys less safely than their source.
+const (
+	WeakerPersistence  Kind = "risk.persistence.weaker"
+	AsynchronousTarget Kind = "risk.target.async"
+)
 
 // votersMin is the least number of masters with slots of which a majority survives the failure of one.
 const votersMin = 3
 
 // Migration returns the risks of some flows. masters has all those of the cluster; of the uninvolved ones only Slots is read.
+// Grave are keys that are not expected to fit, and slots that lose persistence or synchronous replication.
 func Migration(masters []*Server, flows []Flow) (fs Findings) {
 	change, receivers := map[*Server]int{}, map[*Server][]*Server{}
 	for _, f := range flows {
@@ -64,13 +74,18 @@ func Migration(masters []*Server, flows []Flow) (fs Findings) {
 func (fs *Findings) inflows(target *Server, flows []Flow) {
 	var in Inflow
 	var sources []*Server
+	getsSlots := false
 	for _, f := range flows {
 		if f.To != target || f.From == nil {
 			continue
 		}
 		size := f.From.Memory.At(target.Memory)
-		bySlots := size * int64(f.Slots) / int64(max(f.From.Slots, f.Slots, 1))
-		in.Likely += max(bySlots, int64(float64(size)*f.KeyShare))
+		share := f.KeyShare
+		if !f.Counted {
+			share = max(share, float64(f.Slots)/float64(max(f.From.Slots, f.Slots, 1)))
+		}
+		in.Likely += int64(float64(size) * share)
+		getsSlots = getsSlots || !f.Strays
 		if !slices.Contains(sources, f.From) {
 			sources = append(sources, f.From)
 			in.Max += size // one slot can hold all keys of its master
@@ -80,9 +95,15 @@ func (fs *Findings) inflows(target *Server, flows []Flow) {
 		return
 	}
 
-	fs.weakerPersistence(target, sources...)
-	if !synchronous(target) && slices.ContainsFunc(sources, synchronous) {
-		fs.add("risk.target.async", target.Address)
+	var weaker Findings
+	weaker.weakerPersistence(target, sources...)
+	isAsynchronous := target.Answered && !synchronous(target) && target.Settings.MinSyncReplicas == 0
+	if isAsynchronous && slices.ContainsFunc(sources, synchronous) {
+		weaker.add(AsynchronousTarget, target.Address)
+	}
+	for _, f := range weaker {
+		f.Grave = getsSlots // misplaced keys are of no use anywhere but at the owner
+		*fs = append(*fs, f)
 	}
 	if len(target.linked()) == 0 && slices.ContainsFunc(sources, func(s *Server) bool { return len(s.Followers) > 0 }) {
 		fs.add("risk.target.alone", target.Address)
@@ -91,7 +112,24 @@ func (fs *Findings) inflows(target *Server, flows []Flow) {
 	if target.DiskFails {
 		fs.add("risk.disk", target.Address)
 	}
-	*fs = append(*fs, Fit(target.Address, target.Memory, in)...)
+	for _, f := range Fit(target.Address, target.Memory, in) {
+		f.Grave = !f.WorstCase
+		*fs = append(*fs, f)
+	}
+}
+
+// CheckNewShard returns what a master lacks before its first slots: a number of replicas in sync, which count for its min-sync-replicas.
+func CheckNewShard(address string, master nodeinfo.Status, replicas int) error {
+	group := master.Group
+	switch online := len(master.OnlineReplicas()); {
+	case online < replicas:
+		return fmt.Errorf("the new shard of %s has %d of its %d replicas in sync", address, online, replicas)
+	case group.Broken():
+		return fmt.Errorf("the new shard of %s acknowledges no writes: %s", address, group.Reason)
+	case group.Changing:
+		return fmt.Errorf("the new shard of %s is changing the members of its group", address)
+	}
+	return nil
 }
 
 // OpenSlots finds that a cluster node is the source or the target of a key-by-key migration, which its successor does not know of: Redis 7

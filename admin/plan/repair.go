@@ -5,8 +5,11 @@ import (
 	"kvorum/client/topology/nodetable"
 )
 
-// RevivesKeys says that keys which clients do not see become visible, although clients may have deleted them.
-const RevivesKeys Kind = "risk.collect"
+// Keys that clients do not see become visible, although clients may have deleted them.
+const (
+	RevivesKeys         Kind = "risk.collect" // they move to the owner of their slots
+	RevivesKeysOfTarget Kind = "risk.revive"  // their slots move to them
+)
 
 // SettledSlots returns the slots that exactly one master serves and none migrates. Their keys on other masters are misplaced: no
 // client is sent there, even if such a master marks the slot as importing. masters has the line of each about itself.
@@ -29,5 +32,10 @@ func SettledSlots(masters []nodetable.Node) *slot.Set {
 
 // Collection returns the risk of moving the keys that a master holds in some settled slots to their owners.
 func Collection(holder string, slots *slot.Set) Finding {
-	return Finding{Kind: RevivesKeys, Args: []any{RangesText(slots), holder}}
+	return Finding{Kind: RevivesKeys, Args: []any{RangesText(slots), holder}, Grave: true}
+}
+
+// Revival returns the risk of giving a master slots of which it has some keys already.
+func Revival(target string, keys int64) Finding {
+	return Finding{Kind: RevivesKeysOfTarget, Args: []any{target, keys}, Grave: true}
 }

@@ -57,7 +57,7 @@ func TestLanguagesHaveTheSameSentences(t *testing.T) {
 
 func TestEveryKeyOfTheCodeHasASentence(t *testing.T) {
 	en := dictionary(t, "en.json")
-	used := regexp.MustCompile(`["']((?:problem|note|error|step|risk|loss|event|column|verdict|change|chart)\.[a-z0-9.]+)["']|\bt\('([a-zA-Z.]+)'`)
+	used := regexp.MustCompile(`["']((?:problem|note|error|step|risk|remedy|loss|event|column|verdict|change|chart)\.[a-z0-9.]+)["']|\bt\('([a-zA-Z.]+)'`)
 	count := 0
 	for _, pattern := range []string{"../*/*.go", "../../programs/dashboard/*.go", "../../programs/dashboard/*/*.go", "../../programs/dashboard/web/*.js"} {
 		files, _ := filepath.Glob(pattern)

@@ -91,7 +91,7 @@ func (s *session) nextAction() (action, error) {
 		if len(s.Removed) == 0 || slices.ContainsFunc(now.Absent(), s.stays) {
 			return nil, errors.New("the cluster has more shards than these files, or nodes that are down. See kvorum status")
 		}
-		return func() error { return s.drain(op) }, nil
+		return func() error { return s.manage(op, s.out) }, nil
 	case admin.Spread:
 		return func() error { return s.spread(op) }, nil
 	case admin.DelNode:
@@ -129,24 +129,8 @@ func (s *session) forgetDeadNode(now *bootstrap.Survey) (forget action, err erro
 	return forget, err
 }
 
-// drain moves the slots of some shards to the others, unless these lack the memory.
-func (s *session) drain(op admin.Drain) error {
-	var risks error
-	trial := admin.Options{Console: admin.Console{Out: io.Discard, Err: io.Discard}, Dialer: s.toolDialer(), DryRun: true}
-	trial.Found = func(f plan.Finding) {
-		if f.Kind.IsAboutMemory() && !f.WorstCase {
-			risks = errors.Join(risks, f.Phrase())
-		}
-	}
-	_, _ = admin.Run(context.Background(), op, trial) // the real run fails alike, or finishes an interrupted migration
-	if risks != nil && !s.force {
-		return fmt.Errorf("%w\nGive the nodes more memory, or accept that with --force", risks)
-	}
-	return s.manage(op, s.out)
-}
-
 func (s *session) manage(op admin.Operation, progress io.Writer) error {
-	o := admin.Options{Console: admin.Console{Out: progress, Err: io.Discard}, Dialer: s.toolDialer(), Yes: true, Resume: true}
+	o := admin.Options{Console: admin.Console{Out: progress, Err: io.Discard}, Dialer: s.toolDialer(), Yes: true, Resume: true, Force: s.force}
 	o.Found = func(f plan.Finding) {
 		if !f.Kind.Inherent() {
 			s.say("Warning: %s", f)

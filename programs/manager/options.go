@@ -118,6 +118,7 @@ var commonRows = []option{
 	flagOption("askpass", "ask for the password", func(o *options) *bool { return &o.askPassword }),
 	textOption("name", "NAME", "name of the connections in CLIENT LIST", func(o *options) *string { return &o.Dialer.Name }),
 	flagOption("yes", "answer questions with yes", func(o *options) *bool { return &o.Yes }),
+	flagOption("force", "move keys although they may be evicted, lose persistence or synchronous replication, or were deleted", func(o *options) *bool { return &o.Force }),
 	flagOption("dry-run", "show what would be done, and change nothing", func(o *options) *bool { return &o.DryRun }),
 	flagOption("resume", "first finish what an interrupted command started", func(o *options) *bool { return &o.Resume }),
 	flagOption("verbose", "say more", func(o *options) *bool { return &o.Verbose }),

@@ -43,6 +43,7 @@ var scopes = []scope{
 	{options: "weight use-empty-masters by threshold", commands: "rebalance"},
 	{options: "simulate", commands: "rebalance, drain, spread"},
 	{options: "ignore-standbys", commands: migrating + ", fix", refused: true},
+	{options: "force", commands: migrating + ", fix", repair: true},
 	{options: "key-by-key use-atomic-slot-migration", commands: migrating},
 	{options: "timeout pipeline", commands: migrating + ", " + repairing, repair: true},
 	{options: "replace", commands: migrating + ", " + repairing + ", import", repair: true},

@@ -97,7 +97,7 @@ func TestFixLeavesASlotWithItsOnlyOwner(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	out, _ := manage(t, true, "fix", owner.address())
+	out, _ := manage(t, true, "fix", owner.address(), "--misplaced", "move")
 	if have := owner.Ask("GET", key); !strings.Contains(have, "newer") {
 		t.Errorf("the owner has %s\n%s", have, out)
 	}
@@ -154,12 +154,13 @@ func TestFixDeletesOutdatedKeysOnRequest(t *testing.T) {
 		for _, row := range []struct {
 			closed bool
 			option string
-		}{{false, "--yes"}, {true, "--replace"}, {true, "--search-multiple-owners"}} {
+		}{{false, "--yes"}, {false, "--resume"}, {true, "--replace"}, {true, "--search-multiple-owners"}} {
 			plant(t, stale, owner, key, key+"deleted")
 			if row.closed {
 				stale.Must("CLUSTER", "SETSLOT", "7", "STABLE")
 			}
 			wantManager(t, 1, "keys that were deleted since come back", "fix", owner.address(), "--dry-run")
+			wantManager(t, 1, "add --force", "fix", owner.address(), "--yes")
 			wantManager(t, 1, ": 2 keys", "fix", owner.address(), "--misplaced", "delete", "--dry-run")
 			says(t, stale, "2", "DBSIZE")
 			mustManage(t, true, "fix", owner.address(), "--misplaced", "delete", row.option)

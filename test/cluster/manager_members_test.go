@@ -141,11 +141,11 @@ func findInvisibleKeys(t *testing.T, c *Cluster, a, b *Node) {
 	if out, status := manage(t, true, "check", a.address()); status != 1 || !strings.Contains(out, "has 5 keys that clients do not see") {
 		t.Errorf("check: status %d\n%s", status, out)
 	}
-	cmd, out := talk(t, "no\n", "fix", a.address())
+	cmd, out := talk(t, "no\n", "fix", a.address(), "--misplaced", "move")
 	if err := cmd.Wait(); err == nil || b.Ask("CLUSTER", "COUNTKEYSINSLOT", "7") != "1" {
 		t.Errorf("nobody wanted the hidden value to be deleted: %v\n%s", err, out)
 	}
-	mustManage(t, true, "fix", a.address()) // with "yes"
+	mustManage(t, true, "fix", a.address(), "--misplaced", "move") // with "yes"
 	for key, want := range map[string]string{"0": "newer", "3": "hidden"} {
 		if v := a.Ask("GET", "{"+tag+"}"+key); v != want {
 			t.Errorf("after the repair the key %s has the value %q, not %q", key, v, want)

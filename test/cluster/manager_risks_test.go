@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"kvorum/base/nodeinfo"
+	"kvorum/base/slot"
+	"kvorum/test/deploy"
 )
 
-func TestDrainWarnsBeforeAndAfterEvictions(t *testing.T) {
+func TestDrainEvictsKeysOnlyByForce(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "kk", "")
 	target, gone := c.Masters[0], c.Masters[1]
@@ -19,13 +21,102 @@ func TestDrainWarnsBeforeAndAfterEvictions(t *testing.T) {
 	target.Must("CONFIG", "SET", "maxmemory", strconv.FormatInt(limit, 10), "maxmemory-policy", "allkeys-lru")
 
 	drain, warning := []string{"drain", target.address(), gone.ID}, "[WARNING] "+target.address()+" uses "
-	if out := mustManage(t, true, append(drain, "--dry-run")...); !strings.Contains(out, warning) {
-		t.Errorf("the dry run does not warn:\n%s", out)
+	for _, option := range []string{"--dry-run", "--yes"} {
+		wantManager(t, 1, "more memory (maxmemory)", append(drain, option)...)
 	}
-	out := mustManage(t, true, drain...)
+	says(t, gone, "400", "DBSIZE")
+	says(t, target, "0", "DBSIZE")
+
+	// The slot of the keys is not among these, so only the worst case exceeds the limit.
+	wantManager(t, 0, warning, "reshard", target.address(), "--from", gone.ID, "--to", target.ID, "--slots", "5000", "--yes")
+	settled(c, 2)
+	out := mustManage(t, true, append(drain, "--force")...)
 	if !strings.Contains(out, warning) || !strings.Contains(out, target.address()+" has evicted ") || strings.Contains(out, "[OK] Node") {
 		t.Error(out)
 	}
+}
+
+func TestSlotsMoveToALessSafeTargetOnlyByForce(t *testing.T) {
+	t.Parallel()
+	for setting, remedy := range map[string]string{"appendonly yes": "appendonly and save", "min-sync-replicas 1": "min-sync-replicas setting"} {
+		t.Run(setting, func(t *testing.T) {
+			t.Parallel()
+			c := Start(t, "kk", "k")
+			source, target := c.Masters[0], c.Masters[1]
+			for _, n := range []*Node{c.Replicas[0], source} {
+				n.Must(append([]string{"CONFIG", "SET"}, strings.Fields(setting)...)...)
+			}
+			key := "{" + slot.TagOf(7) + "}"
+			c.Until("that the source takes writes", func() bool { return source.Ask("SET", key, "kept") == "OK" })
+			deploy.AwaitSettled(t, c.Nodes()...)
+
+			reshard := []string{"reshard", source.address(), "--from", source.ID, "--to", target.ID, "--slots", "1", "--yes"}
+			for _, command := range [][]string{
+				reshard,
+				{"--cluster", "rebalance", source.address(), "--cluster-weight", target.ID + "=2", "--cluster-yes"},
+				{"rebalance", source.address(), "--by", "keys", "--weight", source.ID + "=0"},
+				{"drain", source.address(), source.ID},
+			} {
+				if out, status := manage(t, true, command...); status != 1 || !strings.Contains(out, remedy) || !strings.Contains(out, "add --force") {
+					t.Fatalf("%s: status %d\n%s", command, status, out)
+				}
+			}
+			if have := source.Table().Myself().Slots.Len(); have != slot.Count/2 {
+				t.Fatalf("the source has %d slots left", have)
+			}
+			wantManager(t, 0, "[WARNING] "+target.address(), append(reshard, "--force")...)
+		})
+	}
+}
+
+// The target lacks the AOF of the source, and a third master has misplaced keys. Neither keeps a migration open.
+func TestOpenSlotIsFinishedWhateverIsRefused(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kkk", "")
+	source, target, stale := c.Masters[0], c.Masters[1], c.Masters[2]
+	source.Must("CONFIG", "SET", "appendonly", "yes")
+	deleted := "{" + slot.TagOf(7) + "}"
+	plant(t, stale, source, deleted)
+	for number, command := range [][]string{{"fix", source.address(), "--yes"}, {"rebalance", source.address(), "--resume", "--yes"}} {
+		key := "{" + slot.TagOf(number) + "}"
+		source.Must("SET", key, "moved")
+		target.Must("CLUSTER", "SETSLOT", strconv.Itoa(number), "IMPORTING", source.ID)
+		source.Must("CLUSTER", "SETSLOT", strconv.Itoa(number), "MIGRATING", target.ID)
+		wantManager(t, 1, "--misplaced delete", command...)
+		says(t, target, "moved", "GET", key)
+		says(t, source, "0", "EXISTS", deleted)
+		settled(c, 3)
+	}
+	mustManage(t, true, "fix", source.address(), "--force")
+	says(t, source, "planted", "GET", deleted)
+}
+
+func TestFixMovesNoMisplacedKeysThatDoNotFit(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kk", "")
+	owner, other := c.Masters[0], c.Masters[1]
+	plant(t, other, owner, "{"+slot.TagOf(7)+"}")
+	owner.Must("CONFIG", "SET", "maxmemory", "1kb")
+	wantManager(t, 1, "more memory (maxmemory)", "fix", owner.address(), "--misplaced", "move")
+	says(t, other, "1", "DBSIZE")
+}
+
+// The first of two drained masters could give its slots away, but the second could not.
+func TestDrainOfSeveralMastersIsRefusedAsAWhole(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kkk", "")
+	second, target, first := c.Masters[0], c.Masters[1], c.Masters[2]
+	key := "{" + slot.TagOf(7) + "}"
+	second.Must("SET", key, "newer")
+	plant(t, target, second, key)
+	target.Must("CLUSTER", "SETSLOT", "7", "STABLE")
+	before := first.Table().Myself().Slots
+	wantManager(t, 1, "that it is to get", "drain", target.address(), first.ID, second.ID, "--yes")
+	if first.Table().Myself().Slots != before {
+		t.Error("slots have moved before the refusal")
+	}
+	mustManage(t, true, "reshard", target.address(), "--from", second.ID, "--to", target.ID, "--slots", "8", "--key-by-key", "--yes", "--force")
+	says(t, target, "newer", "GET", key)
 }
 
 func TestManagerWarnsOfAWeakReplicaAndOfTheLastOne(t *testing.T) {

@@ -187,7 +187,7 @@ func TestManagerFindsKeysThatRedisConceals(t *testing.T) {
 	if code == 0 || !strings.Contains(out, "1 keys in slots that it is to get") {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
-	mustManage(t, true, "fix", owner.address(), "--yes")
+	mustManage(t, true, "fix", owner.address(), "--misplaced", "move")
 	says(t, owner, "v", "GET", "{06S}")
 	says(t, other, "0", "DBSIZE")
 }

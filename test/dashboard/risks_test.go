@@ -16,6 +16,7 @@ import (
 	"kvorum/internal/wait"
 	"kvorum/programs/dashboard/act"
 	"kvorum/test/cluster"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 	"kvorum/test/sentineltest"
 )
@@ -449,6 +450,73 @@ func TestSlotsThatMoveToWeakerPersistenceAreNamed(t *testing.T) {
 		if risks := keysOf(plan.Risks); strings.Contains(risks, "risk.persistence.weaker") != want {
 			t.Errorf("a drain of master %d has the risks %q", i, risks)
 		}
+	}
+}
+
+// awaitRefusedRun plans an action between two calls, until the plan is refused for its risks and not for being out of date.
+func (p *page) awaitRefusedRun(r act.Request, before, after func()) (plan shownPlan) {
+	p.t.Helper()
+	wait.For(p.t, "the refusal of the plan", func() bool {
+		before()
+		plan = shownPlan{}
+		p.must("plan", r, &plan)
+		after()
+		refusal := p.try("run", fields{"id": plan.ID}, nil)
+		if refusal.Key == "" {
+			p.t.Fatalf("the plan runs: %+v", plan)
+		}
+		return refusal.Key == "error.refused"
+	})
+	return plan
+}
+
+func TestSlotsMoveToWeakerPersistenceOnlyByForce(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, "kk", "")
+	source, target := c.Masters[0], c.Masters[1]
+	p := startPage(t, "--connect", addressOfNode(source))
+	p.await("both masters", func(now *survey.Overview) bool {
+		return len(now.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.Works() })) == 2
+	})
+	move := act.Request{Action: "move", Node: addressOfNode(source), To: addressOfNode(target), Slots: "1"}
+	target.Must("CONFIG", "SET", "save", "")
+	accepted := p.awaitRefusedRun(move, func() { source.Must("CONFIG", "SET", "save", "") }, func() { source.Must("CONFIG", "SET", "save", "100000 1") })
+	refused := p.awaitRefusedRun(move, func() {}, func() {})
+	if accepted.Refused || !refused.Refused || keysOf(refused.Remedies) != "remedy.persistence" {
+		t.Errorf("the plans are %+v and %+v", accepted, refused)
+	}
+
+	move.Force = "yes"
+	if plan := p.act(move); keysOf(plan.Risks) != "risk.persistence.weaker" || !target.Table().Myself().Slots.Has(0) {
+		t.Errorf("the slot has not moved, or the risks are %v", plan.Risks)
+	}
+}
+
+func TestRepairFinishesAnOpenSlotButRevivesKeysOnlyByForce(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, "kk", "")
+	owner, other := c.Masters[0], c.Masters[1]
+	const number = "3300" // of the tag b
+	owner.Must("SET", "{b}1", "1")
+	other.Must("CLUSTER", "SETSLOT", number, "IMPORTING", owner.ID)
+	owner.Must("MIGRATE", other.Host, strconv.Itoa(other.Port), "{b}1", "0", "60000")
+	p := startPage(t, "--connect", addressOfNode(owner))
+	p.await("both masters", func(now *survey.Overview) bool {
+		return len(now.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.Works() })) == 2
+	})
+	repair := act.Request{Action: "repair"}
+	p.awaitRefusedRun(repair, func() {}, func() {})
+
+	other.Must("CLUSTER", "SETSLOT", "0", "IMPORTING", owner.ID)
+	owner.Must("CLUSTER", "SETSLOT", "0", "MIGRATING", other.ID)
+	_, failure := p.attempt(repair)
+	if !strings.Contains(failure, "were not moved") || !other.Table().Myself().Slots.Has(0) || owner.Ask("DBSIZE") != "0" {
+		t.Fatalf("the slot is still open, or the key has moved: %s", failure)
+	}
+	deploy.AwaitSettled(t, c.Nodes()...)
+	repair.Force = "yes"
+	if plan := p.act(repair); keysOf(plan.Risks) != "risk.collect" || owner.Ask("DBSIZE") != "1" {
+		t.Errorf("the key has not moved, or the risks are %v", plan.Risks)
 	}
 }
 

@@ -188,7 +188,7 @@ func (d *deployment) finishMoves() {
 			return true
 		}
 		d.awaitTries(objectOperations) // the clients use the open slot at the new masters
-		words := append(d.net.Enter(0), peer.Binary(d.t), "cluster", "fix", masters[0].address(), "--cluster-yes")
+		words := append(d.net.Enter(0), peer.Binary(d.t), "cluster", "fix", masters[0].address(), "--cluster-yes", "--misplaced", "move")
 		said, _ = exec.Command(words[0], words[1:]...).CombinedOutput() // the next round looks whether it has worked
 		return false
 	}, d.explain, func() { d.t.Logf("%s", said) })

@@ -112,7 +112,7 @@ func TestFixLeavesASlotWithItsOwner(t *testing.T) {
 	from, to := source[0], target[0]
 	to.send("ASKING", "SET {b}new 1").want("OK", "OK")
 	from.setSlot("STABLE")
-	manage(t, "fix", from.address(), "--yes")
+	manage(t, "fix", from.address(), "--misplaced", "move")
 	from.want("MGET {b}moved {b}new {b}stays", "1 1 1")
 }
 

@@ -42,6 +42,7 @@ type Request struct {
 	Slots    string `json:"slots,omitempty"`
 	By       string `json:"by,omitempty"`      // what balancing makes equal
 	Abandon  string `json:"abandon,omitempty"` // "yes": the slots of masters that do not answer go to others, without their keys
+	Force    string `json:"force,omitempty"`   // "yes": keys move although the plan has Remedies
 	Name     string `json:"name,omitempty"`    // name of the setting that is to be changed
 	Value    string `json:"value,omitempty"`
 	Prefix   string `json:"prefix,omitempty"` // prefix of the keys that are to be deleted, escaped
@@ -79,6 +80,10 @@ type Plan struct {
 	Changes []text.Phrase `json:"changes,omitempty"` // what the manager's step does, in detail
 	Risks   []text.Phrase `json:"risks,omitempty"`
 	DryRun  string        `json:"dryRun,omitempty"` // output of the manager
+
+	// Remedies are for risks that keep keys from moving without Request.Force. Refused says that nothing else is left to do.
+	Remedies []text.Phrase `json:"remedies,omitempty"`
+	Refused  bool          `json:"refused,omitempty"`
 
 	scene   Scene
 	request Request      // makes this plan again
@@ -151,8 +156,8 @@ func (p *Plan) Outdated() bool {
 	return layoutOf(overview) != p.layout
 }
 
-// Recheck makes the plan again. It returns an error if that fails, has other steps, or finds a risk that the plan does not name. Risks
-// are compared by kind, and key counts by their order of magnitude, because numbers change all the time.
+// Recheck makes the plan again. It returns an error if that fails, is refused, has other steps, or finds a risk that the plan does not
+// name. Risks are compared by kind, and key counts by their order of magnitude, because numbers change all the time.
 func (p *Plan) Recheck(ctx context.Context) error {
 	now, err := Prepare(ctx, p.scene, p.request)
 	if ctx.Err() != nil { // the plan lacks the risks that the canceled queries would have shown
@@ -160,6 +165,9 @@ func (p *Plan) Recheck(ctx context.Context) error {
 	}
 	if err != nil {
 		return err
+	}
+	if p.Refused || now.Refused {
+		return text.Say("error.refused")
 	}
 	if !namesAll(p.Risks, now.Risks) {
 		return text.Say("error.riskier")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -31,7 +32,7 @@ func (p *planner) entry(except *survey.Node) (string, error) {
 // adminOptions are those of an operation whose dry run the person accepts in the page: it asks nothing.
 func (p *planner) adminOptions(out io.Writer) admin.Options {
 	return admin.Options{
-		Console: admin.Console{Out: out, Err: out}, Dialer: p.Login, Yes: true, CoverSlots: true,
+		Console: admin.Console{Out: out, Err: out}, Dialer: p.Login, Yes: true, CoverSlots: true, Force: p.Force == "yes",
 		WithUnreachable: p.abandoned != nil, Abandon: p.abandoned,
 	}
 }
@@ -43,11 +44,15 @@ func (p *planner) manage(says text.Phrase, op admin.Operation) error {
 	var findings plan.Findings
 	dry.DryRun, dry.Found = true, func(f plan.Finding) { findings = append(findings, f) }
 	changes, err := admin.Run(p.ctx, op, dry)
-	if failure, failed := errors.AsType[*admin.Failure](err); failed && !failure.Repairable {
+	if refusal, refused := errors.AsType[*admin.Refusal](err); refused {
+		findings = append(refusal.Findings, findings...)
+		p.Remedies = refusal.Remedies()
+		p.Refused = p.Action != "repair" || len(changes) == 0 // a repair still finishes open slots
+	} else if failure, failed := errors.AsType[*admin.Failure](err); failed && !failure.Repairable {
 		return text.Say("error.manager", failure.Reason)
 	}
-	p.describe(changes)
 	p.found(findings...)
+	p.describe(changes)
 	p.DryRun = Condense(out.String())
 	p.step(says, func(ctx context.Context, progress Progress) (outcome error) {
 		o := p.adminOptions(progress)
@@ -57,7 +62,10 @@ func (p *planner) manage(says text.Phrase, op admin.Operation) error {
 				outcome = text.Say("error.losses")
 			}
 		}
-		if _, err := admin.Run(ctx, op, o); err != nil {
+		switch _, err := admin.Run(ctx, op, o); {
+		case errors.As(err, new(*admin.Refusal)):
+			return text.Say("error.refused")
+		case err != nil:
 			return text.Say("error.failed")
 		}
 		return outcome
@@ -74,9 +82,9 @@ func (p *planner) describe(changes []admin.Change) {
 			p.Changes = append(p.Changes, text.Say("change.migrate", count, ranges, c.From, c.To))
 		case admin.Collect:
 			p.Changes = append(p.Changes, text.Say("change.collect", ranges, c.From, c.To))
-			p.risk("risk.collect", ranges, c.From)
+			p.riskRevival(c)
 		case admin.Reveal:
-			p.risk("risk.collect", ranges, c.From)
+			p.riskRevival(c)
 		case admin.Discard:
 			p.risk("risk.discard", ranges, c.From)
 		case admin.Assign:
@@ -85,8 +93,16 @@ func (p *planner) describe(changes []admin.Change) {
 			p.Changes = append(p.Changes, text.Say("change.close", ranges))
 		}
 	}
-	if len(changes) == 0 && (p.Action == "balance" || p.Action == "repair") {
+	if len(changes) == 0 && !p.Refused && (p.Action == "balance" || p.Action == "repair") {
 		p.Changes = append(p.Changes, text.Say("change.none"))
+	}
+}
+
+// riskRevival adds the risk of a change that shows keys to clients, unless the manager has found it.
+func (p *planner) riskRevival(c admin.Change) {
+	risk := plan.Collection(c.From, &c.Slots).Phrase()
+	if !slices.ContainsFunc(p.Risks, func(r text.Phrase) bool { return sameStep(r, risk) }) {
+		p.Risks = append(p.Risks, risk)
 	}
 }
 

@@ -91,6 +91,10 @@ function begin(given, ended) {
     s.plan = made;
     pause(unreadMs).then(() => { s.read = made; redraw(); });
   });
+  const force = (on) => {
+    request.force = on ? 'yes' : undefined;
+    return plan();
+  };
   const run = attempt(async () => {
     try {
       s.id = (await ask('run', { id: s.plan.id })).id;
@@ -118,8 +122,10 @@ function begin(given, ended) {
     return h('div', { key: s.plan, tabindex: -1, mount: (e) => e.focus() }, h('p', t('plan.will')),
       h('ol.steps', s.plan.steps.map((step) => h('li', phrase(step)))),
       s.plan.changes && h('ul.steps.changes', s.plan.changes.map((change) => h('li', phrase(change)))),
-      s.plan.risks?.map((risk) => h('p.risk', phrase(risk))), output(s.plan.dryRun, request.action === 'spread'), failure(s.error),
-      h('div.buttons', cancel, s.error ? button(t('plan.show'), plan, { class: 'main' }) : button(t('plan.run'), run, { class: s.plan.risks ? 'grave' : 'main', disabled: s.read !== s.plan })));
+      s.plan.risks?.map((risk) => h('p.risk', phrase(risk))), s.plan.remedies?.map((remedy) => h('p', phrase(remedy))),
+      (s.plan.remedies || request.force) && check(t('form.force'), Boolean(request.force), force, 'force'),
+      output(s.plan.dryRun, request.action === 'spread'), failure(s.error),
+      h('div.buttons', cancel, s.error ? button(t('plan.show'), plan, { class: 'main' }) : button(t('plan.run'), run, { class: s.plan.risks ? 'grave' : 'main', disabled: s.read !== s.plan || Boolean(s.plan.refused) })));
   });
 }
 

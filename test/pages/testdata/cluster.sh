@@ -31,7 +31,7 @@ restart_host() {
 ## Add a node and reshard
 /usr/bin/kvorum up down >/run/output
 /usr/bin/kvorum up cluster --detach >/run/output
-#replace target=$(redis-cli => shows cluster_state:ok redis-cli -p 7006 CLUSTER INFO; target=$(redis-cli
+#replace redis-cli -p 7000 CLUSTER MIGRATESLOTS => until_true kvorum cluster check 127.0.0.1:7000; redis-cli -p 7000 CLUSTER MIGRATESLOTS
 #replace SLOTSRANGE 0 1364 => SLOTSRANGE $(redis-cli -p 7000 CLUSTER NODES | sed -n 's/.*myself.* \([0-9]*\)-\([0-9]*\)$/\1 \1/p' | head -1)
 
 ## Remove a master
