@@ -35,6 +35,9 @@ func (r Reshape) Next(s *bootstrap.Survey) (Operation, error) {
 	case step.Reset != "":
 		return nil, r.Change(s.ByID(step.Reset), "stops being a replica, to become a master", "CLUSTER", "RESET", "SOFT")
 	case step.Share != nil:
+		if err := r.awaitsNewShard(s, step.Share); err != nil {
+			return nil, err
+		}
 		op := Rebalance{Node: r.Entry, UseEmpty: true, Threshold: 0.01}
 		for _, m := range s.Members {
 			if m.Unassigned() && !slices.Contains(step.Share, m.ID) {
@@ -69,6 +72,18 @@ func (r Reshape) synced(members []*bootstrap.Member) error {
 	for _, m := range members {
 		if r.Goal.Exact && m.IsReplica() && !m.Info.Link.Up && !r.leaves(m) { // kvorum host awaits each resync itself
 			return fmt.Errorf("%s gets the data of its master", m.Name)
+		}
+	}
+	return nil
+}
+
+// awaitsNewShard names one of some masters that has no slots yet, and whose replicas could not protect them.
+func (r Reshape) awaitsNewShard(s *bootstrap.Survey, masters []string) error {
+	for _, id := range masters {
+		if m := s.ByID(id); m.Unassigned() {
+			if err := plan.CheckNewShard(m.Name, m.Info, r.Goal.Copies-1); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

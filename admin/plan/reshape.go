@@ -52,14 +52,14 @@ func (s ReshapeStep) Done() bool {
 func (r Reshape) Next() (step ReshapeStep, err error) {
 	r.Nodes = distinct(r.Nodes)
 	slices.SortFunc(r.Nodes, func(a, b placement.Node) int { return cmp.Compare(a.Name, b.Name) })
-	if r.Exact && (len(r.Slots) < r.Shards || len(r.Slots) == r.Shards && r.Uneven) {
-		return r.grow(), nil
-	}
 	sites := slices.Clone(r.Nodes)
 	if level := sites.Level(); r.Exact {
 		for i, n := range sites {
 			r.Nodes[i].Host, r.Nodes[i].Zone = n.ID, n.Domain(level)
 		}
+	}
+	if r.Exact && (len(r.Slots) < r.Shards || len(r.Slots) == r.Shards && r.Uneven) {
+		return r.grow(sites), nil
 	}
 	kept, surplus := r.chooseShards()
 	if len(surplus) > 0 && len(kept) < r.Shards {
@@ -99,8 +99,9 @@ func (r Reshape) Next() (step ReshapeStep, err error) {
 	return step, nil
 }
 
-// grow gives slots to empty nodes. If those are too few, a replica of the largest shard becomes empty.
-func (r Reshape) grow() ReshapeStep {
+// grow gives empty nodes replicas, and then slots. If those are too few, a replica of the largest shard becomes empty. sites has the
+// nodes with their real hosts.
+func (r Reshape) grow(sites placement.Cluster) ReshapeStep {
 	var empty []string
 	var replicas placement.Cluster
 	for _, n := range r.Nodes {
@@ -118,9 +119,16 @@ func (r Reshape) grow() ReshapeStep {
 	}
 	masters := slices.Sorted(maps.Keys(r.Slots))
 	for len(masters) < r.Shards {
-		next := NextMaster(r.Nodes, empty)
-		r.Nodes.ByID(next).HasSlots = true
+		size := func(id string) int { return len(slices.DeleteFunc(r.members(id), r.leaves)) }
+		largest := size(slices.MaxFunc(empty, func(a, b string) int { return size(a) - size(b) })) // an earlier step has chosen these
+		next := NextMaster(sites, slices.DeleteFunc(slices.Clone(empty), func(id string) bool { return size(id) < largest }))
+		sites.ByID(next).HasSlots = true
 		masters, empty = append(masters, next), slices.DeleteFunc(empty, func(id string) bool { return id == next })
+	}
+	if slices.ContainsFunc(masters[len(r.Slots):], r.isIncomplete) {
+		if move := r.safest(r.moves(masters)); move != nil {
+			return ReshapeStep{Move: move}
+		}
 	}
 	return ReshapeStep{Share: masters}
 }

@@ -124,6 +124,9 @@ func carryOutExact(r *Reshape) error {
 			r.Nodes.ByID(step.Reset).MasterID = ""
 		case step.Share != nil:
 			for _, id := range step.Share {
+				if r.Slots[id] == 0 && len(r.members(id)) < r.Copies {
+					return fmt.Errorf("%s gets slots before its replicas", id)
+				}
 				r.Slots[id] = 100
 			}
 		case step.Move != nil:

@@ -504,6 +504,7 @@ sysctlImage:
 updateJob:
   enabled: true
   activeDeadlineSeconds: 600
+  force: false # as kvorum cluster --force: slots move although their keys may be evicted, or be less safe at the target
   annotations: {}
   podAnnotations: {}
   podLabels: {}

@@ -44,7 +44,7 @@ func groups() []usage.Group[Options] {
 			option("--yes", "", "answer all questions with yes", func(o *Options, _ string) { o.Yes = true }),
 			option("--skip", "HOST,...", "leave these hosts as they are",
 				func(o *Options, v string) { o.Skip = append(o.Skip, strings.Split(strings.ToLower(v), ",")...) }),
-			option("--force", "HOST,...", "give --force to kvorum host on these hosts, which can cause an outage",
+			option("--force", "HOST,...", "give --force to kvorum host and kvorum cluster on these hosts, which can cause an outage or lose keys",
 				func(o *Options, v string) { o.Force = append(o.Force, strings.Split(strings.ToLower(v), ",")...) }),
 			{
 				Option: usage.Option{Names: []string{"--ignore"}, Value: "CHECK,...", Help: "go on although these checks fail: " + ignorableChecks(), Common: true},

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"kvorum/programs/host"
 )
@@ -42,7 +43,7 @@ type recorder struct {
 	site    *site
 	name    string
 	refusal error
-	options []string // of the last installation
+	options []string // of the last installation or rebalancing
 }
 
 func (h *recorder) Lock() error                      { return nil }
@@ -66,6 +67,8 @@ func (h *recorder) Run(_ io.Writer, args ...string) error {
 		return nil
 	case args[1] == "package":
 		h.Package = ""
+	case args[1] == "rebalance":
+		h.options = args[3:]
 	case args[1] == "install":
 		h.options = args[3:]
 		h.Report = host.Report{Installed: true, Masters: h.Masters}
@@ -124,6 +127,21 @@ func TestRunContinuesAfterAFailureOfAnyStep(t *testing.T) {
 		must(t, s.apply(Options{}, "")) // it has nothing to ask
 		s.wantDone(steps)
 	}
+}
+
+func TestSlotsWaitForTheReplicasOfANewShard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		a := s.hosts["a"]
+		a.Pending, a.UnreadyShard = []Action{rebalance}, "the new shard of d has no replica"
+		wantError(t, s.apply(Options{Yes: true}, ""), "add --force a")
+		s.wantDone("")
+		must(t, s.apply(Options{Yes: true, Force: []string{"a"}}, ""))
+		s.wantDone("a rebalance, a spread")
+		if !slices.Contains(a.options, "--force") {
+			t.Errorf("kvorum cluster rebalance has got %q", a.options)
+		}
+	})
 }
 
 func TestNothingChangesBeforeAllAgree(t *testing.T) {

@@ -16,6 +16,8 @@ const (
 	// After a change, kvorum status may report what the nodes have not told each other yet.
 	statusTimeout = 20 * time.Second
 	statusEvery   = 2 * time.Second
+
+	newShardTimeout = 2 * time.Minute // its replicas have no keys to copy
 )
 
 // carryOut takes the steps, until one fails.
@@ -117,16 +119,43 @@ func (r *run) conclude(first *target) error {
 func (r *run) rebalance(t *target) error {
 	hosts := r.deployment.Hosts // the host's own name may lead to a loopback address
 	entry := client.Address(hosts[slices.IndexFunc(hosts, func(name string) bool { return name != t.name })], r.deployment.Port)
-	err := r.kvorum(t, "cluster", "rebalance", entry, "--use-empty-masters", "--resume", "--yes")
-	if err == nil {
-		err = r.kvorum(t, "cluster", "spread", entry, "--move-replicas", "--yes")
+	if err := r.awaitNewShards(t); err != nil {
+		return err
 	}
+	err := r.kvorum(t, append([]string{"cluster", "rebalance", entry, "--use-empty-masters", "--resume", "--yes"}, r.forceOption(t)...)...)
+	if err != nil {
+		return fmt.Errorf("%w\nIf it has asked for --force, that is --force %s here", err, t.name)
+	}
+	err = r.kvorum(t, "cluster", "spread", entry, "--move-replicas", "--yes")
 	for _, each := range r.listed {
 		if err == nil {
 			err = each.Record(rebalance, false)
 		}
 	}
 	return err
+}
+
+// awaitNewShards waits until the masters without slots have their replicas.
+func (r *run) awaitNewShards(t *target) error {
+	reported := ""
+	for began := time.Now(); ; time.Sleep(statusEvery) {
+		now, err := t.Examine(r.installOptions(t)...)
+		switch {
+		case err != nil:
+			return fmt.Errorf("%s: %w", t.name, err)
+		case now.UnreadyShard == "":
+			return nil
+		case r.forceOption(t) != nil:
+			r.say("Warning: %s", now.UnreadyShard)
+			return nil
+		case time.Since(began) > newShardTimeout:
+			return fmt.Errorf("%s, so no slot was moved. Start all hosts, and repeat this command without --skip.\n"+
+				"To go on all the same, add --force %s", now.UnreadyShard, t.name)
+		case now.UnreadyShard != reported:
+			reported = now.UnreadyShard
+			r.say("Waiting: %s", reported)
+		}
+	}
 }
 
 func (r *run) kvorum(t *target, args ...string) error {

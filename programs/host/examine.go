@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvorum/admin/plan"
 	"kvorum/config"
 )
 
@@ -33,6 +34,8 @@ type Report struct {
 	Unfinished string   `json:"unfinished,omitempty"` // the change of the whole deployment that the last installation carries out
 	Obstacle   string   `json:"obstacle,omitempty"`   // why such a change could not happen now
 	AddsShards bool     `json:"addsShards,omitempty"`
+
+	UnreadyShard string `json:"unreadyShard,omitempty"` // what a master without slots lacks before it can get some
 
 	StopsBackup bool               `json:"stopsBackup,omitempty"` // a running one, for another host or for other settings
 	Repository  *RepositoryFailure `json:"repository,omitempty"`
@@ -123,6 +126,7 @@ func (s *session) reportMembers(r *Report, before *deployment) {
 
 	answers := s.survey(slices.Concat(s.all(dataServer), s.removed().all(dataServer), s.removed().all(sentinel)))
 	s.reportClocks(r, answers)
+	s.reportNewShards(r, answers)
 	mayHaveData := func(a answer) bool { return a.host == s.Host && (a.err != nil || !isEmpty(a.Status)) }
 	r.Unformed = r.Installed && !s.hasSites() && !slices.ContainsFunc(answers, mayHaveData) && !s.isFounded()
 	for _, a := range answers {
@@ -138,6 +142,21 @@ func (s *session) reportMembers(r *Report, before *deployment) {
 	}
 	for _, leaver := range leavers {
 		r.Leaving = appendNew(r.Leaving, leaver.host)
+	}
+}
+
+// reportNewShards finds a master that kvorum cluster rebalance --use-empty-masters would give slots before it has its replicas.
+func (s *session) reportNewShards(r *Report, answers []answer) {
+	var masters []service
+	for _, a := range answers {
+		if a.err == nil && a.Clustered && a.IsMaster() && a.isActive() {
+			masters = append(masters, a.service)
+		}
+	}
+	for _, a := range s.emptyMasters(masters) {
+		if err := plan.CheckNewShard(a.address(), a.Status, s.copies()-1); err != nil {
+			r.UnreadyShard = err.Error()
+		}
 	}
 }
 

@@ -224,7 +224,7 @@ func TestChartPlacesPodsByHostWhenItResizes(t *testing.T) {
 
 	s.Nodes = all
 	join(6, 7, 8, 9)
-	must(t, reconfigure.Resize(s.ctx, &s.Cluster, nil))
+	must(t, reconfigure.Resize(s.ctx, &s.Cluster, nil, false))
 	s.wantSafe(placement.Host, s.nodes[:10])
 
 	s.nodes[0].Must("ACL", "SETUSER", "local-only")
@@ -240,6 +240,38 @@ func TestChartPlacesPodsByHostWhenItResizes(t *testing.T) {
 	deploy.AwaitSettled(t, s.nodes[:10]...)
 
 	s.Nodes, s.Replicas = all[:4], 0 // one of the masters that remain has a pod that leaves
-	must(t, reconfigure.Resize(s.ctx, &s.Cluster, all[4:]))
+	must(t, reconfigure.Resize(s.ctx, &s.Cluster, all[4:], false))
 	deploy.AwaitSettled(t, s.nodes[:4]...)
+}
+
+// A master with min-sync-replicas takes no slots without its replicas. Here it also lacks the AOF of the others.
+func TestChartGivesANewShardItsReplicasFirst(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, 3, func(string) []string { return []string{"--min-sync-replicas", "1"} })
+	all := s.Nodes[:8]
+	s.Nodes, s.Replicas = all[:6], 1
+	must(t, s.Form(s.ctx))
+	deploy.AwaitSettled(t, s.nodes[:6]...)
+	for _, n := range s.nodes[:6] {
+		n.Must("CONFIG", "SET", "appendonly", "yes")
+	}
+
+	s.Nodes = all
+	wantShards := func(count int) {
+		t.Helper()
+		deploy.AwaitSettled(t, s.nodes[:8]...)
+		survey := s.Survey(s.Nodes)
+		defer survey.Close()
+		for _, master := range survey.Serving() {
+			if len(survey.Serving()) != count || len(survey.ReplicasOf(master.ID)) != 1 || master.Info.Keys() > 0 {
+				t.Fatalf("%d keys on %s:\n%s", master.Info.Keys(), master.Name, s.nodes[0].Ask("CLUSTER", "NODES"))
+			}
+		}
+	}
+	if err := reconfigure.Resize(s.ctx, &s.Cluster, nil, false); !strings.Contains(fmt.Sprint(err), "updateJob.force=true") {
+		t.Fatalf("no refusal: %v", err)
+	}
+	wantShards(3)
+	must(t, reconfigure.Resize(s.ctx, &s.Cluster, nil, true))
+	wantShards(4)
 }

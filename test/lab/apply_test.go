@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"kvorum/internal/need"
+	"kvorum/programs/apply"
+	"kvorum/programs/host"
 )
 
 // converge applies the directory, and checks that a second run has nothing to do. It returns the output of the first.
@@ -54,6 +56,24 @@ func TestApplyTakesADeploymentThroughItsLife(t *testing.T) {
 		PowerOff(dead)
 		l.change(dead, "--hosts e.test")
 		l.converge(dead)
+		l.wantChanged(data)
+	})
+}
+
+// The nodes of a new host have started while another host was away, so each is a master without a replica.
+func TestApplyGivesNoSlotsToMastersWithoutReplicas(t *testing.T) {
+	need.Long(t)
+	Run(t, func(l *Lab) {
+		data := l.deployForChanges("cluster --no-tls")
+		down := l.Hosts[2]
+		l.change(nil, "--hosts d.test")
+		PowerOff(down)
+		connect := func(_ *host.Inventory, name string) (apply.Host, error) { return login{l.Host(name)}, nil }
+		err := apply.Run(apply.Options{Dir: l.Path(""), Yes: true, Skip: []string{down.Name}}, connect, nil, l.logOf("operator"))
+		l.Must(mismatch(fmt.Sprint(err), "(?s)new shard of d.test.* has 0 of its 1 replicas.*--force a.test"))
+
+		down.Boot()
+		l.converge()
 		l.wantChanged(data)
 	})
 }

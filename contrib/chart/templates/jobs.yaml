@@ -148,5 +148,6 @@ spec:
             {{- include "kvorum.passwordEnv" (list $ "REDIS_PASSWORD") | indent 12 }}
             {{- include "kvorum.env" (list "KVORUM_PODS" (int $v.cluster.nodes) "KVORUM_CLUSTER_REPLICAS" (int $v.cluster.replicas)
                   "KVORUM_CLUSTER_CREATE" ($v.cluster.init | ternary "yes" "") "KVORUM_RESIZE_SECONDS" (int $v.updateJob.activeDeadlineSeconds)) | indent 12 }}
+            {{- if $v.updateJob.force }}{{ include "kvorum.env" (list "KVORUM_RESIZE_FORCE" "yes") | indent 12 }}{{ end }}
 {{- end }}
 {{- end }}

@@ -118,7 +118,7 @@ func (p *set) resize(beforeUpgrade bool) error {
 			return nil
 		}
 	}
-	if err := reconfigure.Resize(ctx, c, leaving); err != nil {
+	if err := reconfigure.Resize(ctx, c, leaving, os.Getenv("KVORUM_RESIZE_FORCE") != ""); err != nil {
 		return err
 	}
 	log.Noticef("The cluster has its %d nodes.", p.size)

@@ -31,6 +31,7 @@ import (
 type resizing struct {
 	*bootstrap.Cluster
 	hasLeaving bool
+	force      bool
 	uneven     bool // slots have begun to move to new masters, and must be divided evenly at the end
 	divided    bool // the slots are divided evenly, so unevenKey is to be deleted
 }
@@ -40,15 +41,26 @@ type resizing struct {
 const unevenKey = "__kvorum_resize__"
 
 // Resize changes the cluster until it consists of the nodes of Nodes, with as many masters as follow from Replicas. leaving
-// names the hosts whose nodes give their slots to the others and are removed. Clients go on meanwhile.
-func Resize(ctx context.Context, c *bootstrap.Cluster, leaving []string) error {
-	r := &resizing{Cluster: c, hasLeaving: len(leaving) > 0}
-	err := c.Repeat(ctx, slices.Concat(c.Nodes, leaving), r.turn)
+// names the hosts whose nodes give their slots to the others and are removed. Clients go on meanwhile. Without force, an
+// *admin.Refusal ends it.
+func Resize(ctx context.Context, c *bootstrap.Cluster, leaving []string, force bool) error {
+	r := &resizing{Cluster: c, hasLeaving: len(leaving) > 0, force: force}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	err := c.Repeat(ctx, slices.Concat(c.Nodes, leaving), func(s *bootstrap.Survey) error {
+		err := r.turn(s)
+		if isRefusal(err) { // waiting does not help
+			cancel()
+		}
+		return err
+	})
 	if err == nil {
 		r.reviewPlacement()
 	}
 	return err
 }
+
+func isRefusal(err error) bool { return errors.As(err, new(*admin.Refusal)) }
 
 // turn takes one step. It returns nil if the cluster is as it should be.
 func (r *resizing) turn(s *bootstrap.Survey) error {
@@ -106,6 +118,9 @@ func (r *resizing) turn(s *bootstrap.Survey) error {
 			r.Logf("If this job is stopped early, run kvorum cluster rebalance: %v", err)
 		}
 		err = r.manage("rebalance", op)
+		if isRefusal(err) && !r.uneven {
+			_, _ = askForUnevenKey(s, "DEL", unevenKey) // if the key stays, the next job only evens the slots out
+		}
 		r.uneven, r.divided = err != bootstrap.ErrChanged, err == bootstrap.ErrChanged
 	}
 	return err
@@ -198,7 +213,11 @@ func (r *resizing) manage(name string, op admin.Operation) error {
 	d.Timeout, d.Auth = 0, client.AuthIfSet
 	o := admin.Options{Console: admin.Console{Out: os.Stdout, Err: os.Stdout}, Dialer: d, Yes: true, CoverSlots: true, Resume: true}
 	o.CatchInterrupt = process.CatchInterrupt
-	if _, err := admin.Run(context.Background(), op, o); err != nil {
+	o.Force, o.ForceOption = r.force, "--set updateJob.force=true"
+	switch _, err := admin.Run(context.Background(), op, o); {
+	case isRefusal(err):
+		return err
+	case err != nil:
 		time.Sleep(time.Second) // the operation prints much, and what it lacks seldom comes sooner
 		return fmt.Errorf("kvorum cluster %s has failed", name)
 	}

@@ -58,7 +58,7 @@ func (p pods) resize(nodes, replicas int) {
 	defer cancel()
 	leaving := p.Nodes[nodes:]
 	p.Nodes, p.Replicas = p.Nodes[:nodes], replicas
-	if err := Resize(ctx, p.Cluster, leaving); err != nil {
+	if err := Resize(ctx, p.Cluster, leaving, false); err != nil {
 		p.t.Fatal(err)
 	}
 	err := p.Repeat(ctx, p.Nodes, p.Step) // until all nodes serve
@@ -95,7 +95,7 @@ func TestUnequalPartsAreEvenedOnlyAfterAnUnfinishedJob(t *testing.T) {
 	if err := (&resizing{Cluster: p.Cluster}).manage("rebalance", weigh); err != bootstrap.ErrChanged {
 		t.Fatal(err)
 	}
-	if err := Resize(t.Context(), p.Cluster, nil); err != nil || equalParts(p.survey().Members[0]) {
+	if err := Resize(t.Context(), p.Cluster, nil, false); err != nil || equalParts(p.survey().Members[0]) {
 		t.Fatalf("the operator's parts are not kept: %v", err)
 	}
 	p.ask("SET", unevenKey, "left by a killed job")

@@ -236,6 +236,18 @@ func TestValuesReachTheHookJobs(t *testing.T) {
 	}
 }
 
+func TestResizeJobsAreForcedOnlyOnRequest(t *testing.T) {
+	for values, want := range map[string]bool{"{}": false, "updateJob: {force: true}": true} {
+		r := render(t, cluster, values)
+		for _, name := range []string{"my-redis-cluster-shrink", "my-redis-cluster-resize"} {
+			env := find[batch.Job](r.objects, name).Spec.Template.Spec.Containers[0].Env
+			if slices.ContainsFunc(env, func(v core.EnvVar) bool { return v.Name == "KVORUM_RESIZE_FORCE" }) != want {
+				t.Errorf("with %s, %s has %v", values, name, env)
+			}
+		}
+	}
+}
+
 func TestNotesSayWhyThereIsNoStandIn(t *testing.T) {
 	for values, want := range map[string]string{
 		"replica: {persistence: {enabled: false}}":                                     "no persistence",
