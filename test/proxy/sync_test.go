@@ -97,11 +97,11 @@ func TestRequestsWaitWhileSentinelsNameAReplica(t *testing.T) {
 	}
 }
 
-// The former master replaces all replies on its old connections by READONLY. A transaction that only reads is sent again then. One with
-// a message is not, because the message was published.
+// The former master replaces all replies on its old connections by READONLY. It has neither written nor published, so a transaction
+// is sent again.
 func TestTransactionOnTheConnectionOfAFormerMaster(t *testing.T) {
 	t.Parallel()
-	for command, want := range map[string]string{"STRLEN x": "[1 1]", "PUBLISH news hello": "-READONLY"} {
+	for command, want := range map[string]string{"STRLEN x": "[1 1]", "PUBLISH news hello": "[1 0]"} {
 		t.Run(strings.Fields(command)[0], func(t *testing.T) {
 			t.Parallel()
 			r, direct := startGroup(t)
@@ -116,7 +116,7 @@ func TestTransactionOnTheConnectionOfAFormerMaster(t *testing.T) {
 			c.Want("GET x", "QUEUED")
 			c.Want(command, "QUEUED")
 			c.Say("EXEC")
-			former.Await("INFO commandstats", "cmdstat_get:")
+			former.Await("INFO commandstats", "cmdstat_exec:")
 			former.AwaitIs("REPLICAOF NO ONE", "OK")
 			c.WantNext(want)
 		})
