@@ -101,7 +101,10 @@ func TestRequestsWaitWhileSentinelsNameAReplica(t *testing.T) {
 // is sent again.
 func TestTransactionOnTheConnectionOfAFormerMaster(t *testing.T) {
 	t.Parallel()
-	for command, want := range map[string]string{"STRLEN x": "[1 1]", "PUBLISH news hello": "[1 0]"} {
+	for command, want := range map[string]struct{ atFormer, reply string }{
+		"STRLEN x":           {"cmdstat_strlen:", "[1 1]"},
+		"PUBLISH news hello": {"errorstat_READONLY:", "[1 0]"},
+	} {
 		t.Run(strings.Fields(command)[0], func(t *testing.T) {
 			t.Parallel()
 			r, direct := startGroup(t)
@@ -116,9 +119,9 @@ func TestTransactionOnTheConnectionOfAFormerMaster(t *testing.T) {
 			c.Want("GET x", "QUEUED")
 			c.Want(command, "QUEUED")
 			c.Say("EXEC")
-			former.Await("INFO commandstats", "cmdstat_exec:")
+			former.Await("INFO commandstats errorstats", want.atFormer)
 			former.AwaitIs("REPLICAOF NO ONE", "OK")
-			c.WantNext(want)
+			c.WantNext(want.reply)
 		})
 	}
 }
