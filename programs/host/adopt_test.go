@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"kvorum/programs/safety"
 	"testing/synctest"
 	"time"
 )
@@ -88,7 +90,7 @@ func TestReleasedDeploymentGetsNewerDefaultsOnlyOnRequest(t *testing.T) {
 func TestSynchronousDeploymentAdoptsTheRestartWaitWithItsPrice(t *testing.T) {
 	dir := releasedCopy(t, "../../test/upgrade/testdata/8f7cb1e0/init/cluster-changed")
 	out := initOutput(t, dir, "cluster --adopt-defaults")
-	if !strings.Contains(out, restartWaitPrice) || !strings.Contains(settingsOfHosts(t, dir), "min-sync-restart-wait 30\n") {
+	if !strings.Contains(out, safety.RestartWaitPrice) || !strings.Contains(settingsOfHosts(t, dir), "min-sync-restart-wait 30\n") {
 		t.Error(out)
 	}
 }

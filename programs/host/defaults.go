@@ -11,6 +11,7 @@ const (
 	lagTarget    laterDefault = "repl-lag-target"
 	fastFailover laterDefault = "fast-failover"
 	minReplicas  laterDefault = "min-replicas-to-write"
+	restartWait  laterDefault = "restart-wait"
 	spreadSooner laterDefault = "spread-sooner"
 )
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"kvorum/base/nodeinfo"
+	"kvorum/programs/safety"
 	"kvorum/rules/placement"
 )
 
@@ -126,7 +127,7 @@ func (d *deployment) check() error {
 // copies returns the number of nodes in a shard of a cluster. A synchronous group needs three to stay writable without one.
 func (d *deployment) copies() int {
 	if d.Sync {
-		return 3
+		return 1 + safety.SyncReplicas
 	}
 	return 2
 }

@@ -17,6 +17,7 @@ import (
 
 	"kvorum/base/quote"
 	backupprogram "kvorum/programs/backup"
+	"kvorum/programs/safety"
 	"kvorum/rules/placement"
 )
 
@@ -295,11 +296,11 @@ func (p *project) describe(out io.Writer, dir string, expiries []time.Time) {
 	}
 	fmt.Fprintf(out, "%s is %s on %d hosts, with %s.\n", p.Name, shape, len(p.Hosts), replication)
 	p.describeWitness(out)
-	if p.limitsRestartWait() {
-		fmt.Fprintln(out, restartWaitPrice)
+	if p.policy().LimitsRestartWait() {
+		fmt.Fprintln(out, safety.RestartWaitPrice)
 	}
-	if p.needsReplicaToWrite() {
-		fmt.Fprintln(out, minReplicasPrice)
+	if p.policy().NeedsReplicaToWrite() {
+		fmt.Fprintln(out, safety.MinReplicasPrice)
 	}
 	fmt.Fprintf(out, "Its secrets are in %s: keep that directory safe.\n", dir)
 	if p.TLS {

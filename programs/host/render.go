@@ -41,6 +41,12 @@ type text struct{ strings.Builder }
 
 func (t *text) line(format string, args ...any) { fmt.Fprintf(t, format+"\n", args...) }
 
+func (t *text) lines(list []string) {
+	for _, line := range list {
+		t.line("%s", line)
+	}
+}
+
 func (t *text) user(name, password, rules string) {
 	t.line("user %s on #%x %s", name, sha256.Sum256([]byte(password)), rules)
 }
@@ -122,15 +128,7 @@ func (r renderer) server(t *text, s service) {
 	if r.host.Zone != "" {
 		t.line("availability-zone %s", r.host.Zone)
 	}
-	if r.Sync {
-		t.line("\n# A write is acknowledged once a replica has it.\nmin-sync-replicas 1")
-		if r.hasWitness() {
-			t.line("# Once the witness has recorded that the replica is behind, the master continues alone.\n%s %s", witnessDirective, r.witnessAddress())
-		}
-	} else if r.hasDefault(lagTarget) {
-		t.line("\n# Writes are slowed down, so that the best replica stays within 10 seconds of its master.\nrepl-lag-target 10")
-	}
-	r.serverFailover(t)
+	t.lines(r.policy().Server())
 	if r.Kind == clustered {
 		r.clusterNode(t, s)
 		return
@@ -140,8 +138,8 @@ func (r renderer) server(t *text, s service) {
 }
 
 func (r renderer) clusterNode(t *text, s service) {
-	t.line("\n# The cluster fails over after %d seconds, and spreads its masters over the hosts again after 5 stable minutes.", r.failureTimeoutMs()/1000)
-	t.line("cluster-enabled yes\ncluster-node-timeout %d\ncluster-spread-delay 300\ncluster-allow-replica-migration no", r.failureTimeoutMs())
+	t.line("\n# The cluster fails over after %d seconds, and spreads its masters over the hosts again after 5 stable minutes.", r.policy().FailureTimeoutMs()/1000)
+	t.line("cluster-enabled yes\n%s\ncluster-spread-delay 300\ncluster-allow-replica-migration no", r.policy().NodeTimeout())
 	if r.hasDefault(spreadSooner) {
 		t.line("# Unless a host keeps failing, 5 stable seconds are enough.\ncluster-spread-first-delay 5")
 	}
@@ -182,11 +180,7 @@ func (r renderer) sentinel(t *text, s service) {
 	t.line("sentinel state-file %s", r.data(s.instance+"/"+stateFile))
 	t.line("sentinel monitor %s %s %d %d", r.Name, r.Hosts[0].Name, r.Port, len(r.Hosts)/2+1)
 	t.line("sentinel auth-user %s sentinel\nsentinel auth-pass %[1]s %s", r.Name, r.Passwords.Sentinel)
-	t.line("sentinel down-after-milliseconds %s %d\nsentinel failover-timeout %[1]s 60000", r.Name, r.failureTimeoutMs())
-	t.line("sentinel parallel-syncs %s 2", r.Name)
-	if r.hasDefault(fastFailover) {
-		t.line("sentinel fast-failover %s yes", r.Name)
-	}
+	t.lines(r.policy().Sentinel(r.Name))
 }
 
 func (r renderer) proxy(t *text, s service) {
