@@ -219,7 +219,8 @@ const (
 // together, would advance by one read for each round trip. While much is held it waits, which throttlePublish relies on.
 func (cl *Client) noteStreaming(more bool) {
 	last := cl.held.last()
-	last.streams = more && last.more().wait.Since != 0 && cl.local == nil && !cl.Halted() && !cl.state.f.Memory.holdsMuch()
+	awaitsReplicas := more && last.more().wait.Since != 0
+	last.streams = awaitsReplicas && cl.local == nil && !cl.Halted() && !cl.state.f.Memory.holdsMuch()
 	if last.streams {
 		cl.Conn.ServeAll() // the end of the stream must not drop released replies that the socket has not taken yet
 	}

@@ -110,13 +110,20 @@ func (cl *Client) runsAhead(size int) bool {
 	if ahead <= aheadLow {
 		return false
 	}
-	last, floods := cl.LastCmd, size > floodBytes
-	publisher := last != nil && (last.Flags&command.PubSub != 0 || last.RunsScripts || last.Mode == command.Transaction) ||
-		wroteLast(cl.Session) && cl.state.f.eng.Settings().NotifyMask != 0
+	publisher, floods := cl.mayHavePublished(), size > floodBytes
 	if ahead > aheadHigh {
 		return publisher || floods
 	}
 	return publisher && floods
+}
+
+// mayHavePublished reports whether the client's last command can have caused messages or keyspace events.
+func (cl *Client) mayHavePublished() bool {
+	if wroteLast(cl.Session) && cl.state.f.eng.Settings().NotifyMask != 0 {
+		return true
+	}
+	last := cl.LastCmd
+	return last != nil && (last.Flags&command.PubSub != 0 || last.RunsScripts || last.Mode == command.Transaction)
 }
 
 // deliverPushes sends the oldest messages in the inbox to the clients of the loop, until it has had receiversMax receivers. On the loop.

@@ -35,8 +35,11 @@ func (cl *Client) awaitsTask() bool {
 // sendsAhead reports whether the beginning of a client's reply may be sent while the rest is
 // being written. On the client's loop, when the long command is about to begin.
 func (cl *Client) sendsAhead() bool {
-	return cl.Unfinished != nil && !cl.Muted() && !cl.recovers() && !(cl.state.f.durable.on.Load() && wroteLast(cl.Session)) &&
-		cl.Flags&(command.Replica|command.Monitor|command.CloseAfterReply) == 0
+	if cl.Unfinished == nil || cl.Muted() || cl.recovers() {
+		return false
+	}
+	mayAwaitAOF := cl.state.f.durable.on.Load() && wroteLast(cl.Session)
+	return !mayAwaitAOF && cl.Flags&(command.Replica|command.Monitor|command.CloseAfterReply) == 0
 }
 
 // sender returns a function that sends parts of a reply of whole bytes; resp.Writer.Ahead

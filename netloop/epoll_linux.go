@@ -305,7 +305,7 @@ func (l *Loop) timeout(delay time.Duration, now int64) int {
 			delay = left
 		}
 	}
-	if delay == 0 || len(l.ready)+len(l.hungUp)+len(l.arrived) > 0 || l.broadcast.busy() || l.Blocking != nil || l.stopping {
+	if delay == 0 || l.hasWork() || len(l.hungUp) > 0 || l.Blocking != nil {
 		return 0
 	}
 	if delay < 0 {

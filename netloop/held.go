@@ -110,7 +110,11 @@ func (c *Conn) LateOut() int {
 // which may take long, short chunks are copied: their memory can be many times their size.
 func (q *outQueue) takeOver(l *Loop, from *outQueue, waits bool) {
 	for _, c := range from.chunks {
-		if c.shared && waits && len(c.b) < shareMin || !c.shared && len(c.b) < chunkSize {
+		copied := len(c.b) < chunkSize
+		if c.shared {
+			copied = waits && len(c.b) < shareMin
+		}
+		if copied {
 			q.addTight(l, c.b)
 			l.putChunk(c)
 			continue

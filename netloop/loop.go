@@ -393,6 +393,11 @@ func (l *Loop) shrinkOut() {
 	}
 }
 
+// hasWork reports whether the next round has something to do without an event.
+func (l *Loop) hasWork() bool {
+	return len(l.ready)+len(l.arrived) > 0 || l.broadcast.busy() || l.stopping
+}
+
 // markDirty has the queue of c written at the end of the round. When dirtyMax connections wait,
 // all are written at once: output for many connections must not fill memory with chunks.
 func (l *Loop) markDirty(c *Conn) {

@@ -96,7 +96,7 @@ func (l *Loop) run() {
 		}
 		delay := l.round()
 		l.box.waiting.Store(true)
-		again := delay == 0 || len(l.ready)+len(l.arrived) > 0 || l.broadcast.busy() || l.stopping || l.box.nonEmpty.Load()
+		again := delay == 0 || l.hasWork() || l.box.nonEmpty.Load()
 		l.mu.Unlock()
 		if again {
 			runtime.Gosched()
