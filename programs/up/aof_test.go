@@ -148,31 +148,6 @@ func TestSharedSnapshotIsNamed(t *testing.T) {
 	p.await("overwrite each other's snapshot")
 }
 
-func TestReplicaOfAnEmptyMasterNamesTheStep(t *testing.T) {
-	t.Parallel()
-	port, dir := reserve(t, 2), t.TempDir()
-	args := []string{"replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
-	p := started(t, args...)
-	wantReply(t, ask(t, port, "SET", "a", "kept"), "OK")
-	until(t, "that the replica has the key", p, func() bool { return ask(t, port+1, "GET", "a") == "kept" })
-	p.stop()
-	for _, name := range []string{"appendonlydir", "dump.rdb"} {
-		if err := os.RemoveAll(nodeFile(dir, port, name)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	p = start(t, args...)
-	p.await("REPLICAOF NO ONE, and point all other servers to it")
-	wantReply(t, ask(t, port+1, "REPLICAOF", "NO", "ONE")+ask(t, port, "REPLICAOF", "127.0.0.1", strconv.Itoa(port+1)), "OKOK")
-	p.await("Healthy")
-
-	// The roles that were changed during the start are saved.
-	until(t, "that the former master has the key", p, func() bool { return ask(t, port, "GET", "a") == "kept" })
-	p.stop()
-	started(t, args...)
-	wantReply(t, ask(t, port+1, "SET", "b", "1"), "OK")
-}
-
 // The node completes the rewrite while it stops, without the writes that have followed.
 func TestRewriteDuringAStopLeavesTheAOFOutdated(t *testing.T) {
 	t.Parallel()

@@ -7,6 +7,7 @@
 //	           ├─ settings     whether a node's file or the directives win
 //	           ├─ remember     the directives of earlier starts
 //	           ├─ files        what a server will start with
+//	           ├─ emptied      masters that have lost their data, and must not start
 //	           ├─ health       what the nodes say about themselves
 //	           ├─ jointhealth  what is wrong between nodes that find themselves healthy
 //	           ├─ stop         the order in which nodes end, and those that had to be killed

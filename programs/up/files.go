@@ -20,6 +20,9 @@ func (n *node) nextConfig() *config.Config {
 	return configfile.Read(n.dir, append([]string{n.configPath(), "--dir", n.dir}, n.directives()...)).Config
 }
 
+// nextData returns what the next start of a server finds in its data directory.
+func (n *node) nextData() *datadir.State { return datadir.Inspect(vfs.OS{}, n.nextConfig()) }
+
 // nextFiles returns where the next start of a server has its files.
 func (n *node) nextFiles() datadir.Layout { return datadir.LayoutOf(n.nextConfig()) }
 
@@ -36,6 +39,9 @@ func (r *run) checkFiles(nodes []*node) error {
 	if err := r.checkSavedDirs(nodes); err != nil {
 		return err
 	}
+	if err := checkEmptiedMasters(nodes); err != nil {
+		return err
+	}
 	r.warnOfSharedSnapshot(nodes)
 	for _, n := range nodes {
 		r.sayChoice(n)
@@ -48,7 +54,7 @@ func (r *run) sayChoice(n *node) {
 	if !n.hasData() {
 		return
 	}
-	for _, note := range datadir.Inspect(vfs.OS{}, n.nextConfig()).Notes {
+	for _, note := range n.nextData().Notes {
 		r.say("Warning: %d: %s", n.port, note)
 	}
 }
@@ -75,9 +81,12 @@ func (r *run) warnOfSharedSnapshot(nodes []*node) {
 func (r *run) checkRestart(n *node) error {
 	hasSource := slices.ContainsFunc(r.nodes, func(other *node) bool {
 		isPeer := n.sharesDataWith(other) && !other.isRemoved() && !n.isRemoved()
-		return isPeer && !other.ended() && (r.d.Sync || other.seen.master == 0) // with --sync, the group finds the member with the newest data
+		return isPeer && !other.ended() && (r.d.Sync || other.seen.master == 0) // a synchronous group finds the member with the newest data
 	})
 	if err := r.checkSavedDirs([]*node{n}); err != nil && !hasSource {
+		return err
+	}
+	if err := r.checkEmptiedRestart(n); err != nil {
 		return err
 	}
 	r.sayChoice(n)

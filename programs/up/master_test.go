@@ -25,7 +25,7 @@ func awaitTwoMasters(t *testing.T, p *program, dir string, endpoint int) {
 func TestEndpointOutlastsARestart(t *testing.T) {
 	t.Parallel()
 	port, dir := reserve(t, 3), t.TempDir()
-	args := []string{"replication", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
+	args := []string{"replication", "--async", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
 	p := started(t, args...)
 	crash(t, p, port, "")
 	wantReply(t, ask(t, port+2, "REPLICAOF", "NO", "ONE"), "OK")
@@ -97,7 +97,7 @@ func attach(t *testing.T, p *program, port, master int) {
 func TestSlowMasterKeepsTheEndpoint(t *testing.T) {
 	t.Parallel()
 	port, dir := reserve(t, 3), t.TempDir()
-	p := started(t, "replication", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off")
+	p := started(t, "replication", "--async", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off")
 	if err := child.Pause(pid(t, port)); err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +109,7 @@ func TestSlowMasterKeepsTheEndpoint(t *testing.T) {
 func TestCrashAloneDoesNotMoveTheEndpoint(t *testing.T) {
 	t.Parallel()
 	port, dir := reserve(t, 3), t.TempDir()
-	args := []string{"replication", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
+	args := []string{"replication", "--async", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
 	p := started(t, args...)
 	detach(t, p, port+1)
 	p.stop()
@@ -133,4 +133,19 @@ func TestStatusNamesAnEndpointWithoutAMaster(t *testing.T) {
 		text, _ := run(t, "status", "--dir", dir)
 		return strings.Contains(text, fmt.Sprintf("endpoint leads to %d, which is down", port))
 	})
+}
+
+func TestRoleThatChangesDuringTheStartIsSaved(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 3), t.TempDir()
+	args := []string{"replication", "--replicas", "1", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
+	started(t, args...).stop()
+	editFile(t, nodeFile(dir, port+1, "kvorum.conf"), func(old string) string { return old + fmt.Sprintf("replicaof 127.0.0.1 %d\n", port+2) })
+	p := start(t, args...)
+	until(t, "that the replica runs", p, func() bool { return ask(t, port+1, "REPLICAOF", "127.0.0.1", strconv.Itoa(port)) == "OK" })
+	p.await("Healthy")
+	p.stop()
+	if file := editFile(t, nodeFile(dir, port+1, "kvorum.conf"), func(old string) string { return old }); strings.Contains(file, fmt.Sprint(" ", port+2, "\n")) {
+		t.Errorf("the file names the former master:\n%s", file)
+	}
 }

@@ -42,7 +42,7 @@ func (n *node) checkSavedDir() (warning string, err error) {
 		return "", nil
 	}
 	saved, dir := within(n.dir, saved), n.workDir()
-	state := datadir.Inspect(vfs.OS{}, n.nextConfig())
+	state := n.nextData()
 	if datadir.SameDir(state.Source.Dir, saved) { // the server fetches its AOF from there
 		return "", nil
 	}
