@@ -52,7 +52,7 @@ func (w *watcher) compare(r *run) {
 			if silent(now) && !silent(old) && !n.ended() {
 				r.event("%d %s", n.port, now.trouble)
 			}
-			if n.role == isSentinel || old.master != 0 || len(old.cluster) > 0 {
+			if silent(now) {
 				now.master = old.master // a node that is silent keeps its role
 			}
 			continue

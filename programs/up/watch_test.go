@@ -19,3 +19,18 @@ func TestLoadingIsNoPromotion(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestHealthReturnsAfterASentinelFailover(t *testing.T) {
+	var out strings.Builder
+	former, promoted := &node{spec: spec{port: 1, role: isMaster}}, &node{spec: spec{port: 2, role: isReplica}, seen: state{master: 1}}
+	monitor := &node{spec: spec{port: 3, role: isSentinel}, seen: state{master: 1}}
+	r := &run{d: &deployment{Kind: sentinel}, out: &out, nodes: []*node{former, promoted, monitor}}
+	r.watch.begin(r)
+	for _, seen := range []state{{trouble: notRunning}, {master: 2}} {
+		former.seen, promoted.seen, monitor.seen = seen, state{}, state{master: 2}
+		r.watch.compare(r)
+	}
+	if !strings.Contains(out.String(), "healthy again") {
+		t.Error(out.String())
+	}
+}
