@@ -94,7 +94,7 @@ run: build
 	@if [ -z '$(findstring -port,$(RUNFLAGS))' ] && (: </dev/tcp/127.0.0.1/6379) 2>/dev/null; then \
 		echo "Port 6379 is taken. To use another one: make run RUNFLAGS='--port 7000'"; \
 	fi
-	exec bin/kvorum up cluster --masters 3 --replicas 1 --port 6379 --dir '$(RUNDIR)/cluster' $(RUNFLAGS)
+	exec bin/kvorum up cluster --masters 3 --port 6379 --dir '$(RUNDIR)/cluster' $(RUNFLAGS)
 
 test system newer: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
 

@@ -39,7 +39,7 @@ func binaryPage() *usage.Page {
 		Examples: []usage.Example{
 			{Line: "kvorum server /etc/kvorum/kvorum.conf", Does: "Run a server with a configuration file, which may be a redis.conf"},
 			{Line: "kvorum cli SET greeting hello", Does: "Send a command to the server on this machine"},
-			{Line: "kvorum up cluster", Does: "Start a cluster of six nodes on this machine"},
+			{Line: "kvorum up cluster", Does: "Start a cluster of nine nodes on this machine"},
 		},
 		SeeAlso: []string{"kvorum-server", "kvorum-sentinel", "kvorum-up", "kvorum-cluster", "kvorum-cli", "kvorum-benchmark"},
 	}

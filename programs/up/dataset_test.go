@@ -23,7 +23,7 @@ func TestDatasetSurvivesExpiryFailoverAndRestart(t *testing.T) {
 	const nodes, seed = 6, 1
 	t.Logf("seed %d", seed)
 	port := reserve(t, nodes)
-	args := []string{"cluster", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--dashboard", "off"}
+	args := []string{"cluster", "--async", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--dashboard", "off"}
 	p := start(t, args...)
 	p.await("Ctrl-C stops")
 	data := dataset{t: t, proxyPort: port + plainOffset, rng: rand.New(rand.NewPCG(seed, 0))}

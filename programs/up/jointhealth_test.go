@@ -6,7 +6,7 @@ import (
 )
 
 func TestFormerMasterBesideSentinelsIsATrouble(t *testing.T) {
-	d := defaults[sentinel]
+	d := deployment{Kind: sentinel, Port: usualPort}.withDefaults(nil)
 	r := &run{d: &d}
 	for _, s := range d.nodes() {
 		n := &node{spec: s, dir: t.TempDir()}

@@ -71,18 +71,11 @@ func (r *request) chosenDirs() ([]string, error) {
 // choose returns the deployment that the directory has, or that the user wants if the directory is new.
 func (r *request) choose(dir string) (*deployment, error) {
 	had, err := readState(dir)
-	if err != nil || had == nil {
+	if err != nil || had != nil && !r.contradicts(had) {
+		return had, err // the defaults of a new deployment play no part
+	}
+	if err := r.want.check(); err != nil || had == nil {
 		return &r.want, err
-	}
-	differs := r.kind != "" && had.Kind != r.want.Kind
-	for name, same := range map[string]bool{
-		"masters": had.Masters == r.want.Masters, "replicas": had.Replicas == r.want.Replicas, "port": had.Port == r.want.Port, "tls": had.TLS == r.want.TLS,
-		"sync": had.Sync == r.want.Sync, "witness": had.Witness == r.want.Witness,
-	} {
-		differs = differs || r.given[name] && !same
-	}
-	if !differs {
-		return had, nil
 	}
 	other := 2
 	for ; ; other++ {
@@ -92,6 +85,19 @@ func (r *request) choose(dir string) (*deployment, error) {
 	}
 	return nil, fmt.Errorf("%s holds the data of another deployment, %s.\nTo start it:         %s\nTo create a new one: %s",
 		dir, had.describe(), command(had.Kind, "--dir", dir), r.start(&r.want, beside(dir, other)))
+}
+
+// contradicts reports whether the command line names another kind, or gives an option another value, than a deployment has.
+func (r *request) contradicts(had *deployment) bool {
+	for name, same := range map[string]bool{
+		"masters": had.Masters == r.want.Masters, "replicas": had.Replicas == r.want.Replicas, "port": had.Port == r.want.Port, "tls": had.TLS == r.want.TLS,
+		"sync": had.Sync == r.want.Sync, "witness": had.Witness == r.want.Witness,
+	} {
+		if r.given[name] && !same {
+			return true
+		}
+	}
+	return r.kind != "" && had.Kind != r.kind
 }
 
 // command returns a command line of this program that can be pasted into a shell.
@@ -113,9 +119,9 @@ func (r *request) command(action string) string {
 
 // start returns the command line that starts another deployment in the way of this request.
 func (r *request) start(d *deployment, dir string) string {
-	usual, words := defaults[d.Kind], []string{d.Kind}
-	if d.Sync {
-		words = append(words, "--sync")
+	words := []string{d.Kind}
+	if !d.Sync && d.Kind != single {
+		words = append(words, "--async")
 	}
 	if d.Witness {
 		words = append(words, "--witness")
@@ -123,7 +129,7 @@ func (r *request) start(d *deployment, dir string) string {
 	for _, o := range []struct {
 		name        string
 		have, usual int
-	}{{"--masters", d.Masters, usual.Masters}, {"--replicas", d.Replicas, d.usualReplicas()}, {"--port", d.Port, usual.Port}} {
+	}{{"--masters", d.Masters, d.usualMasters()}, {"--replicas", d.Replicas, d.usualReplicas()}, {"--port", d.Port, usualPort}} {
 		if o.have != o.usual {
 			words = append(words, o.name, strconv.Itoa(o.have))
 		}

@@ -259,7 +259,7 @@ func TestStartAfterAnEmptyPassword(t *testing.T) {
 func TestChainedReplicaWithThePasswordOfItsMaster(t *testing.T) {
 	t.Parallel()
 	port, dir := reserve(t, 3), t.TempDir()
-	args := []string{"replication", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+	args := []string{"replication", "--async", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
 	started(t, append(args, "--", "--requirepass", "pw")...).stop()
 	for i, lines := range []string{"requirepass pw\n", "masterauth pw\nrequirepass readers\n",
 		"masterauth readers\nrequirepass readers\nreplicaof 127.0.0.1 " + strconv.Itoa(port+1) + "\n"} {

@@ -6,7 +6,9 @@ import (
 	"strings"
 
 	"kvorum/admin/plan"
+	"kvorum/client"
 	"kvorum/process"
+	"kvorum/programs/safety"
 )
 
 // The kinds of deployments.
@@ -22,12 +24,12 @@ var kinds = []string{single, replication, sentinel, clustered, proxied}
 
 const (
 	host           = "127.0.0.1"
+	usualPort      = 6379
 	busOffset      = 10000 // a node of a cluster talks to others on its port plus this
 	plainOffset    = 250   // cluster-plain-port of a node, or the port that follows the master, minus its port: between the round ports that people give to other deployments
 	sentinelOffset = 20000 // port of the first Sentinel minus port of the master
 	sentinelCount  = 3
 	masterName     = "mymaster" // what Sentinels call the master
-	syncReplicas   = 2          // replicas that a master with min-sync-replicas 1 needs to survive the failure of any one server
 	nodesMax       = 100
 	portMax        = 65535
 )
@@ -76,15 +78,50 @@ func (s *spec) hasData() bool { return s.role == isMaster || s.role == isReplica
 // isCluster reports whether the servers are nodes of a cluster.
 func (d *deployment) isCluster() bool { return d.Kind == clustered || d.Kind == proxied }
 
+// withDefaults completes the options of a command line, of which given has the names. A deployment is synchronous wherever its shape
+// allows that, unless the user says otherwise.
+func (d deployment) withDefaults(given map[string]bool) deployment {
+	if !given["sync"] {
+		d.Sync = d.Kind != single && (!given["replicas"] || safety.CanSync(d.Replicas, d.Witness))
+	}
+	if !given["masters"] {
+		d.Masters = d.usualMasters()
+	}
+	if !given["replicas"] {
+		d.Replicas = d.usualReplicas()
+	}
+	d.SentinelAuth = d.Kind == sentinel
+	return d
+}
+
+// usualMasters returns the default of --masters.
+func (d *deployment) usualMasters() int {
+	if d.isCluster() {
+		return 3
+	}
+	return 1
+}
+
 // usualReplicas returns the default of --replicas.
 func (d *deployment) usualReplicas() int {
 	switch {
 	case d.Witness:
 		return 1
-	case d.Sync && d.Kind != single:
-		return syncReplicas
+	case d.Kind == single:
+		return 0
+	case d.isCluster() && !d.Sync:
+		return 1
 	}
-	return defaults[d.Kind].Replicas
+	return safety.SyncReplicas
+}
+
+// policy returns what decides the timeouts and safety settings of new nodes. An asynchronous deployment behaves as one of Redis does.
+func (d *deployment) policy() safety.Policy {
+	return safety.Policy{
+		Sync: d.Sync, Cluster: d.isCluster(), Sentinels: d.Kind == sentinel,
+		Witness: d.Witness, WitnessAddress: client.Address(host, d.witnessPort()),
+		Without: safety.Without{FastFailover: !d.Sync, LagTarget: true, MinReplicas: true},
+	}
 }
 
 // firstPort returns the port of the first server.
@@ -113,9 +150,9 @@ func (d *deployment) check() error {
 	case d.Witness && (d.Kind != sentinel || d.Replicas != 1):
 		return fmt.Errorf("--witness is for a master with one replica and Sentinels: up sentinel --witness")
 	case d.Sync && d.Kind == single:
-		return fmt.Errorf("--sync needs replicas, and a single server has none: up sentinel --sync")
-	case d.Sync && !d.Witness && d.Replicas < syncReplicas:
-		return fmt.Errorf("--sync needs at least %d replicas per master, or one failure would stop all writes: omit --replicas %d", syncReplicas, d.Replicas)
+		return fmt.Errorf("--sync needs replicas, and a single server has none: up sentinel")
+	case d.Sync && !safety.CanSync(d.Replicas, d.Witness):
+		return fmt.Errorf("--sync needs at least %d replicas per master, or one failure would stop all writes: omit --replicas %d", safety.SyncReplicas, d.Replicas)
 	case d.Kind == single && d.Replicas != 0:
 		return fmt.Errorf("a single server has no replicas: up replication --replicas %d", d.Replicas)
 	case (d.Kind == replication || d.Kind == sentinel) && d.Replicas == 0:
@@ -192,19 +229,12 @@ func (d *deployment) serverConfig(s *spec) []string {
 		writtenOnce,
 		"bind " + host, "port " + s.name(), "appendonly yes", "repl-diskless-sync-delay 0",
 	}
-	if d.Sync {
-		lines = append(lines, "min-sync-replicas 1", "repl-fast-failover yes")
-		if d.Witness {
-			lines = append(lines, d.witnessDirective())
-		}
-	}
 	if d.isCluster() {
-		return append(lines, "cluster-enabled yes", "cluster-config-file nodes.conf", "cluster-node-timeout 5000")
-	}
-	if s.role == isReplica {
+		lines = append(lines, "cluster-enabled yes", "cluster-config-file nodes.conf", d.policy().NodeTimeout())
+	} else if s.role == isReplica {
 		lines = append(lines, fmt.Sprintf("replicaof %s %d", host, s.master))
 	}
-	return lines
+	return append(lines, d.policy().Server()...)
 }
 
 // writtenOnce is the first line of the configuration of a node.
@@ -235,12 +265,8 @@ func (d *deployment) sentinelConfig(s *spec, all []spec) string {
 		writtenOnce,
 		"bind " + host, "port " + s.name(), "sentinel myid " + s.id,
 		fmt.Sprintf("sentinel monitor %s %s %d %d", masterName, host, d.Port, sentinelCount/2+1),
-		"sentinel down-after-milliseconds " + masterName + " 5000",
-		"sentinel failover-timeout " + masterName + " 30000",
 	}
-	if d.Sync {
-		lines = append(lines, "sentinel fast-failover "+masterName+" yes")
-	}
+	lines = append(lines, d.policy().Sentinel(masterName)...)
 	for _, other := range all {
 		switch {
 		case other.role == isReplica:

@@ -55,8 +55,15 @@ func awaitWritesAt(t *testing.T, do func(words ...string) string, port int) {
 // Without Sentinels, one connection follows a planned failover and a promotion by hand, and the next start finds the master.
 func TestOneAddressFollowsTheMaster(t *testing.T) {
 	t.Parallel()
+	for _, mode := range []string{"--sync", "--async"} {
+		t.Run(mode, func(t *testing.T) { followMasterByHand(t, mode) })
+	}
+}
+
+func followMasterByHand(t *testing.T, mode string) {
+	t.Parallel()
 	port, dir := reserve(t, 3), t.TempDir()
-	args := []string{"replication", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
+	args := []string{"replication", mode, "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
 	p := start(t, args...)
 	do := following(t, p, port)
 	awaitWritesAt(t, do, port)
@@ -90,7 +97,7 @@ func TestOneAddressFollowsTheMaster(t *testing.T) {
 func TestOneAddressAvoidsADetachedReplica(t *testing.T) {
 	t.Parallel()
 	port := reserve(t, 3)
-	p := start(t, "replication", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--dashboard", "off")
+	p := start(t, "replication", "--async", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--dashboard", "off")
 	do := following(t, p, port)
 	awaitWritesAt(t, do, port)
 	detach := func(replica int) {

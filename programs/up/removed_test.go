@@ -77,7 +77,7 @@ func remove(t *testing.T, p *program, port int, key string) {
 func TestRemovedReplicaDoesNotGetTheEndpoint(t *testing.T) {
 	t.Parallel()
 	port, dir := reserve(t, 3), t.TempDir()
-	args := []string{"replication", "--port", strconv.Itoa(port), "--dir", dir}
+	args := []string{"replication", "--async", "--port", strconv.Itoa(port), "--dir", dir}
 	p := started(t, args...)
 	attach(t, p, port+2, port+1)
 	shutDown(t, port)

@@ -25,14 +25,14 @@ func wantRun(t *testing.T, status int, part string, args ...string) string {
 	return text
 }
 
-// With --sync all servers are in groups of three when up says Healthy. A later start needs no option for that.
+// By default all servers are in groups of three when up says Healthy. A later start needs no option for that.
 func TestSyncGivesGroupsOfThree(t *testing.T) {
 	t.Parallel()
 	for kind, servers := range map[string]int{"replication": 3, "sentinel": 3, "cluster": 9} {
 		t.Run(kind, func(t *testing.T) {
 			port, dir := reserve(t, servers), t.TempDir()
 			defer run(t, "down", "--dir", dir)
-			for start, args := range [][]string{{kind, "--sync", "--port", strconv.Itoa(port)}, nil} {
+			for start, args := range [][]string{{kind, "--port", strconv.Itoa(port)}, nil} {
 				wantRun(t, 0, "with synchronous replication.\n", append(append(args, "--dir", dir, "--detach", "--dashboard", "off"), longSyncTimeout...)...)
 				written := 0
 				for p := port; p < port+servers; p++ {
@@ -52,7 +52,7 @@ func TestSyncGivesGroupsOfThree(t *testing.T) {
 				wantRun(t, 0, "Stopped.", "down", "--dir", dir)
 			}
 			wantRun(t, 1, "--min-sync-replicas 0 turns that off", "--dir", dir, "--", "--min-sync-replicas", "0")
-			wantRun(t, 1, "the data of another deployment", kind, "--sync=false", "--dir", dir)
+			wantRun(t, 1, "the data of another deployment", kind, "--async", "--dir", dir)
 		})
 	}
 }
@@ -111,9 +111,32 @@ func TestMasterWithoutEnoughReplicasIsNotHealthy(t *testing.T) {
 // The master counts a replica for min-replicas-to-write later than the replica calls its link up.
 func TestFirstWriteMeetsMinReplicasToWrite(t *testing.T) {
 	port, dir := reserve(t, 3), t.TempDir()
-	p := start(t, "replication", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off", "--", "--min-replicas-to-write", "2")
+	p := start(t, "replication", "--async", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off", "--", "--min-replicas-to-write", "2")
 	p.await("Healthy after")
 	if reply := ask(t, port, "SET", "a", "1"); reply != "OK" {
 		t.Errorf("the first write gets %q", reply)
+	}
+}
+
+// The quick start of the README.
+func TestKilledMasterLosesNoWrite(t *testing.T) {
+	t.Parallel()
+	port := reserve(t, 9)
+	p := started(t, append([]string{"--port", strconv.Itoa(port), "--dir", t.TempDir(), "--dashboard", "off"}, longSyncTimeout...)...)
+	wantReply(t, ask(t, port+2, "SET", "greeting", "hi"), "OK")
+	crash(t, p, port+2, "")
+	until(t, "for the key", p, func() bool { return ask(t, port+plainOffset, "GET", "greeting") == "hi" })
+	p.await(fmt.Sprintf("was promoted to master, replacing %d", port+2))
+}
+
+func TestAsyncSaysOnceWhatItCanLose(t *testing.T) {
+	t.Parallel()
+	args := []string{"replication", "--async", "--port", strconv.Itoa(reserve(t, 3)), "--dir", t.TempDir(), "--dashboard", "off"}
+	for _, want := range []int{1, 0} {
+		p := started(t, args...)
+		p.stop()
+		if have := strings.Count(p.output(), "can lose writes"); have != want {
+			t.Errorf("it is said %d times, want %d:\n%s", have, want, p.output())
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package up
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"flag"
@@ -14,23 +15,15 @@ import (
 	"time"
 
 	"kvorum/config"
+	"kvorum/programs/safety"
 )
-
-// defaults are the options that the user leaves out.
-var defaults = map[string]deployment{
-	single:      {Kind: single, Masters: 1, Port: 6379},
-	replication: {Kind: replication, Masters: 1, Replicas: 2, Port: 6379},
-	sentinel:    {Kind: sentinel, Masters: 1, Replicas: 2, Port: 6379},
-	clustered:   {Kind: clustered, Masters: 3, Replicas: 1, Port: 6379},
-	proxied:     {Kind: proxied, Masters: 3, Replicas: 1, Port: 6379},
-}
 
 // request is a command line.
 type request struct {
-	action string // up, status or down
-	want   deployment
-	kind   string // as given; may be empty
-	given  map[string]bool
+	action string          // up, status or down
+	want   deployment      // what a new directory gets; not checked yet
+	kind   string          // as given; may be empty
+	given  map[string]bool // the options by name; --async also counts as "sync"
 	dir    string
 	detach bool
 	page   string   // value of --dashboard
@@ -48,12 +41,17 @@ func parse(args []string) (*request, error) {
 	}
 	set := flag.NewFlagSet("up", flag.ContinueOnError)
 	set.SetOutput(io.Discard)
-	masters, replicas, port := set.Int("masters", 0, ""), set.Int("replicas", 0, ""), set.Int("port", 0, "")
+	var asked deployment
+	set.IntVar(&asked.Masters, "masters", 0, "")
+	set.IntVar(&asked.Replicas, "replicas", 0, "")
+	set.IntVar(&asked.Port, "port", usualPort, "")
+	set.BoolVar(&asked.TLS, "tls", false, "")
+	set.BoolVar(&asked.Sync, "sync", false, "")
+	set.BoolVar(&asked.Witness, "witness", false, "")
+	asynchronous := set.Bool("async", false, "")
 	set.StringVar(&r.dir, "dir", "", "")
 	set.BoolVar(&r.detach, "detach", false, "")
 	set.StringVar(&r.page, "dashboard", "", "")
-	encrypted, synchronous := set.Bool("tls", false, ""), set.Bool("sync", false, "")
-	witness := set.Bool("witness", false, "")
 	var forget []string
 	set.Func("forget", "", func(list string) error { forget = append(forget, list); return nil })
 	for rest := args; len(rest) > 0; {
@@ -88,20 +86,14 @@ func parse(args []string) (*request, error) {
 		}
 		return r, nil
 	}
-	r.want = defaults[clustered]
-	if r.kind != "" {
-		r.want = defaults[r.kind]
+	if r.given["sync"] && r.given["async"] && asked.Sync == *asynchronous {
+		return nil, errors.New("--sync and --async contradict each other")
 	}
-	r.want.Sync, r.want.Witness = *synchronous, *witness
-	r.want.Replicas = r.want.usualReplicas()
-	for name, to := range map[string]struct{ from, to *int }{
-		"masters": {masters, &r.want.Masters}, "replicas": {replicas, &r.want.Replicas}, "port": {port, &r.want.Port},
-	} {
-		if r.given[name] {
-			*to.to = *to.from
-		}
+	if r.given["async"] {
+		asked.Sync, r.given["sync"] = !*asynchronous, true
 	}
-	r.want.TLS, r.want.SentinelAuth = *encrypted, r.want.Kind == sentinel
+	asked.Kind = cmp.Or(r.kind, clustered)
+	r.want = asked.withDefaults(r.given)
 	for _, list := range forget {
 		names, err := parseForget(list)
 		if err != nil {
@@ -114,7 +106,7 @@ func parse(args []string) (*request, error) {
 			return nil, err
 		}
 	}
-	return r, r.want.check()
+	return r, nil
 }
 
 // Main is the program kvorum up. It returns the exit status.
@@ -186,7 +178,9 @@ func (r *request) up(out io.Writer) (err error) {
 	if err := r.checkPorts(d, dir); err != nil {
 		return err
 	}
-	if _, err := os.Stat(filepath.Join(dir, stateFile)); err != nil {
+	_, err = os.Stat(filepath.Join(dir, stateFile))
+	isNew := err != nil
+	if isNew {
 		if err := makeNodes(dir, d); err != nil {
 			return err
 		}
@@ -194,6 +188,9 @@ func (r *request) up(out io.Writer) (err error) {
 	makePrivate(dir, d)
 	run.locks = locks
 	run.say("Starting %s.", d.describe())
+	if isNew && !d.Sync && d.Replicas > 0 {
+		run.say("%s", safety.AsyncPrice)
+	}
 	run.sayLastKills()
 	defer func() { err = errors.Join(err, run.end(), run.reshareDirectives(), run.dropTyped()) }()
 	healthy, err := run.begin(r.args, r.forget)

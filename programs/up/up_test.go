@@ -236,7 +236,7 @@ func nodesRun(t *testing.T, dir string) bool {
 func TestClusterSurvives(t *testing.T) {
 	t.Parallel()
 	port, dir := reserve(t, 6), t.TempDir()
-	args := []string{"cluster", "--port", strconv.Itoa(port), "--dir", dir}
+	args := []string{"cluster", "--async", "--port", strconv.Itoa(port), "--dir", dir}
 	p := start(t, args...)
 	p.await("Ctrl-C stops")
 	if v := ask(t, port+2, "SET", "a", "kept"); v != "OK" { // a is in slot 15495
@@ -337,7 +337,7 @@ func TestEncryptedDeployments(t *testing.T) {
 	for _, kind := range []string{"sentinel", "cluster", "proxy"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			port, dir := reserve(t, 7), t.TempDir()
+			port, dir := reserve(t, 10), t.TempDir()
 			for range 2 {
 				text, status := run(t, kind, "--tls", "--port", strconv.Itoa(port), "--dir", dir, "--detach")
 				if status != 0 || !strings.Contains(text, "Healthy after") || !strings.Contains(text, "kvorum cli ") || !strings.Contains(text, "--tls --cacert "+dir) {
@@ -591,6 +591,7 @@ func TestStartBesideAnother(t *testing.T) {
 }
 
 func TestWrongArguments(t *testing.T) {
+	t.Setenv("XDG_DATA_HOME", t.TempDir())
 	for args, want := range map[string]string{
 		"clutser":                     `unexpected argument "clutser"; the kinds are single, replication, sentinel, cluster`,
 		"single --replicas 1":         "a single server has no replicas: up replication --replicas 1",
@@ -598,6 +599,7 @@ func TestWrongArguments(t *testing.T) {
 		"replication --replicas 0":    "replication needs at least one replica",
 		"single --sync":               "--sync needs replicas, and a single server has none",
 		"cluster --sync --replicas 1": "--sync needs at least 2 replicas",
+		"cluster --sync --async":      "contradict each other",
 		"cluster --masters 0":         "at least one master",
 		"cluster --masters 200":       "more than 100 nodes",
 		"cluster --port 60000":        "port 60000 is too high",

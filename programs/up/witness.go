@@ -1,17 +1,11 @@
 package up
 
-// With --witness, a master has one replica, and the third Sentinel stands for a host without data. --sync adds the witness server.
+// With --witness, a master has one replica, and the third Sentinel stands for a host without data. A synchronous deployment
+// also has the witness server.
 
-import (
-	"cmp"
-	"fmt"
-)
+import "cmp"
 
 func (d *deployment) witnessPort() int { return d.Port + d.Masters + d.Replicas }
-
-func (d *deployment) witnessDirective() string {
-	return fmt.Sprintf("min-sync-witness %s:%d", host, d.witnessPort())
-}
 
 func witnessConfig(s *spec) string {
 	return text([]string{writtenOnce, "bind " + host, "port " + s.name(), "witness yes", `save ""`, "io-threads 1"})

@@ -13,7 +13,7 @@ func TestMasterWithAWitnessServesWithoutItsReplica(t *testing.T) {
 	for _, sync := range []bool{false, true} {
 		port, dir := reserve(t, 3), t.TempDir()
 		defer run(t, "down", "--dir", dir)
-		wantRun(t, 0, "1 replica", "sentinel", "--witness", "--sync="+strconv.FormatBool(sync), "--port", strconv.Itoa(port), "--dir", dir, "--detach", "--dashboard", "off")
+		wantRun(t, 0, "1 replica", "sentinel", "--witness", "--async="+strconv.FormatBool(!sync), "--port", strconv.Itoa(port), "--dir", dir, "--detach", "--dashboard", "off")
 		if text, _ := run(t, "status", "--dir", dir); strings.Contains(text, " witness  ") != sync {
 			t.Errorf("--sync is %v, and the nodes are:\n%s", sync, text)
 		}
@@ -26,7 +26,7 @@ func TestWitnessAdmitsServersWithAPassword(t *testing.T) {
 	t.Parallel()
 	port, dir := reserve(t, 3), t.TempDir()
 	defer run(t, "down", "--dir", dir)
-	wantRun(t, 0, "a witness", "sentinel", "--witness", "--sync", "--port", strconv.Itoa(port), "--dir", dir, "--detach", "--dashboard", "off", "--", "--requirepass", "secret")
+	wantRun(t, 0, "a witness", "sentinel", "--witness", "--port", strconv.Itoa(port), "--dir", dir, "--detach", "--dashboard", "off", "--", "--requirepass", "secret")
 	if reply := ask(t, port+2, "INFO"); !strings.HasPrefix(reply, "NOAUTH") {
 		t.Errorf("the witness needs no password: %.40s", reply)
 	}

@@ -24,7 +24,7 @@ func (d *deployment) checkDirectives(args []string) error {
 	}
 	switch {
 	case d.Sync && needed == 0:
-		return fmt.Errorf("the deployment has --sync, and --min-sync-replicas 0 turns that off: omit one of them")
+		return fmt.Errorf("the deployment is synchronous, and --min-sync-replicas 0 turns that off: omit it, or create a deployment with --async")
 	case needed > d.Replicas:
 		return d.tooFewReplicas(needed)
 	}
