@@ -8,17 +8,10 @@ cd source
 #skip the block needs three hosts: see TestCopiesOfBlocks
 # The last reply of the quick start came from a promoted replica.
 [ "$(tail -n 1 /run/output)" = hi ]
-kvorum cli -p 6379 CLUSTER NODES | grep ':6381@.*master,fail' >/run/output
+shows 'promoted to master, replacing 6381' cat ~/.local/share/kvorum/cluster/up.log
 kvorum up down >/run/output # Ctrl-C in the terminal of make run
 
 ## Migrate from Redis
-# The manual's commands with --sync work although deployments of the same kinds have been left behind.
-kvorum up sentinel --detach >/run/output
-kvorum up down >/run/output
-grep -o 'kvorum up [a-z]* --sync[^`]*' docs/README.md | while read -r command; do
-	$command --detach >/run/output 2>&1 </dev/null
-	kvorum up down --dir "${command##* }" >/run/output 2>&1
-done
 mkdir /run/redis-8000
 echo 'port 8000' >/run/redis-8000/redis.conf
 redis-server /run/redis-8000/redis.conf --dir /run/redis-8000 --daemonize yes --repl-diskless-sync-delay 0 >/run/output

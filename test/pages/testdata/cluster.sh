@@ -31,6 +31,10 @@ restart_host() {
 ## Add a node and reshard
 /usr/bin/kvorum up down >/run/output
 /usr/bin/kvorum up cluster --detach >/run/output
+# The examples below take 7000 for a master, but the failover above may have chosen 7006.
+leads() { redis-cli -p $1 ROLE | grep -qx master || { redis-cli -p $1 CLUSTER FAILOVER; false; }; }
+until_true leads 7000
+until_true kvorum cluster check 127.0.0.1:7000
 #replace redis-cli -p 7000 CLUSTER MIGRATESLOTS => until_true kvorum cluster check 127.0.0.1:7000; redis-cli -p 7000 CLUSTER MIGRATESLOTS
 #replace SLOTSRANGE 0 1364 => SLOTSRANGE $(redis-cli -p 7000 CLUSTER NODES | sed -n 's/.*myself.* \([0-9]*\)-\([0-9]*\)$/\1 \1/p' | head -1)
 
