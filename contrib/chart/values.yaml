@@ -5,6 +5,10 @@
 # master. cluster: a cluster, with the values of Bitnami's chart redis-cluster.
 architecture: "" # replication in the chart kvorum, cluster in the chart kvorum-cluster
 
+# true: synchronous replication with fast failover and a failure timeout of 2 seconds, as from kvorum init. It needs two replicas per
+# master. false: asynchronous replication. Empty: a release keeps its mode, and docs/ops/kubernetes.md says what a new one gets.
+sync: ""
+
 # Values that this chart does not know and is to pass over, by their paths, such as master.args.
 ignoredValues: []
 
@@ -216,9 +220,10 @@ sysctl:
   resources: {}
   resourcesPreset: ""
 
-# Sets repl-fast-failover on the servers, and fast-failover on the Sentinels: docs/ops/failover.md.
+# Sets repl-fast-failover on the servers, and fast-failover on the Sentinels, also without sync: docs/ops/failover.md.
 fastFailover: false
 
+# The AOF is on unless the configuration has appendonly no.
 commonConfiguration: |-
   appendonly yes
   save ""
@@ -407,9 +412,9 @@ sentinel:
   enabled: false
   masterSet: mymaster
   quorum: 2
-  downAfterMilliseconds: 5000
+  downAfterMilliseconds: "" # 5000, or 2000 with sync
   failoverTimeout: 60000
-  parallelSyncs: 1
+  parallelSyncs: "" # 1, or 2 with sync
   externalMaster: *external # another name of replica.externalMaster
   preExecCmds: []
   annotations: {}

@@ -156,6 +156,7 @@ maxmemoryPercent must be a number from 0 to 100
 {{- if regexMatch "(?m)^\\s*loadmodule " (include "kvorum.files" . | fromYaml | values | join "\n") }}
 the configuration has a line loadmodule, and kvorum loads no modules
 {{- end -}}
+{{- include "kvorum.syncMistakes" . -}}
 {{- if eq $kind "sentinel" -}}
   {{- if $v.existingConfigmap }}
 existingConfigmap cannot be used with Sentinels: put its lines into commonConfiguration, replica.configuration and sentinel.configuration

@@ -111,6 +111,13 @@ resources:
     configMapKeyRef: {name: {{ include "kvorum.fullname" (first .) }}-size, key: {{ last . }}}
 {{- end -}}
 
+{{/* The same for a key that older charts lack: a rollback removes it while the pods still run. */}}
+{{- define "kvorum.optionalSizeEnv" }}
+- name: {{ index . 1 }}
+  valueFrom:
+    configMapKeyRef: {name: {{ include "kvorum.fullname" (first .) }}-size, key: {{ last . }}, optional: true}
+{{- end -}}
+
 {{/* (list ROOT VALUES): the user's variables of a container, behind those of the chart. */}}
 {{- define "kvorum.extraEnv" -}}
 {{- $root := first . -}}

@@ -21,30 +21,49 @@ password.
 {{- if not (include "kvorum.userSecret" (first .)) }}{{ regexReplaceAll "(?m)^(.)" (include "kvorum.users" . | trim) "user ${1}" }}{{ end -}}
 {{- end -}}
 
+{{/* (list ROOT NAME): the value that the user gives a directive of one word, in lower case. Empty if there is none. */}}
+{{- define "kvorum.directive" -}}
+{{- $root := first . -}}
+{{- $v := $root.Values -}}
+{{- $lines := eq (include "kvorum.kind" $root) "cluster" | ternary (list $v.redis.defaultConfigOverride $v.redis.configmap) (list $v.commonConfiguration) -}}
+{{- range (include "kvorum.sets" $root | fromYaml).sets -}}
+  {{- $lines = concat (list .pod.configuration) $lines (list (toStrings (.pod.extraFlags | default list) | join " " | replace "--" "\n")) -}}
+{{- end -}}
+{{- $text := include "kvorum.render" (list $root (compact $lines | join "\n")) | lower -}}
+{{- regexFindAll (printf "(?m)^[ \\t]*%s[ \\t]+[\"']?\\w+" (last .)) $text -1 | last | default "" | regexFind "\\w+$" -}}
+{{- end -}}
+
+{{/* Not empty if the data servers have the AOF. It is on unless the values turn it off. */}}
+{{- define "kvorum.hasAOF" -}}
+{{- $isOff := and (eq (include "kvorum.kind" .) "cluster") (not (has (toString .Values.redis.useAOFPersistence) (list "yes" "true"))) -}}
+{{- if eq (include "kvorum.directive" (list . "appendonly") | default ($isOff | ternary "no" "yes")) "yes" }}yes{{ end -}}
+{{- end -}}
+
 {{/* The files of the configuration, as YAML. */}}
 {{- define "kvorum.files" -}}
 {{- $v := .Values -}}
 {{- $kind := include "kvorum.kind" . -}}
 {{- $files := dict -}}
-{{- $fast := has (toString $v.fastFailover) (list "yes" "true") -}}
+{{- $isSync := eq (include "kvorum.sync" .) "yes" -}}
+{{- $fast := or $isSync (has (toString $v.fastFailover) (list "yes" "true")) -}}
 {{- $fastLine := $fast | ternary "repl-fast-failover yes" "" -}}
 {{- if eq $kind "cluster" -}}
-  {{- $lines := list $fastLine $v.redis.defaultConfigOverride $v.redis.configmap -}}
+  {{- $lines := list $fastLine (include "kvorum.syncLines" .) $v.redis.defaultConfigOverride $v.redis.configmap -}}
   {{- if has (toString $v.redis.useAOFPersistence) (list "yes" "true") }}{{ $lines = prepend $lines "save \"\"" }}{{ end -}}
   {{- $_ := set $files "redis.conf" $lines -}}
 {{- else -}}
   {{- $_ := set $files "redis.conf" (list $fastLine $v.commonConfiguration (include "kvorum.userLines" (list . false))) -}}
   {{- range (include "kvorum.sets" . | fromYaml).sets -}}
-    {{- $lines := list .pod.configuration -}}
+    {{- $lines := list (include "kvorum.syncLines" $) .pod.configuration -}}
     {{- range .pod.disableCommands }}{{ $lines = append $lines (printf "rename-command %s \"\"" .) }}{{ end -}}
     {{- $_ := set $files .file $lines -}}
   {{- end -}}
 {{- end -}}
 {{- if eq $kind "sentinel" }}{{ with $v.sentinel -}}
   {{- $_ := set $files "sentinel.conf" (list
-        (printf "sentinel down-after-milliseconds %s %d" .masterSet (int .downAfterMilliseconds))
+        (printf "sentinel down-after-milliseconds %s %d" .masterSet (int (.downAfterMilliseconds | default ($isSync | ternary 2000 5000))))
         (printf "sentinel failover-timeout %s %d" .masterSet (int .failoverTimeout))
-        (printf "sentinel parallel-syncs %s %d" .masterSet (int .parallelSyncs))
+        (printf "sentinel parallel-syncs %s %d" .masterSet (int (.parallelSyncs | default ($isSync | ternary 2 1))))
         ($fast | ternary (printf "sentinel fast-failover %s yes" .masterSet) "")
         (include "kvorum.userLines" (list $ true)) .configuration) -}}
 {{- end }}{{ end -}}

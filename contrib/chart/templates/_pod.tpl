@@ -75,9 +75,12 @@
         resourceFieldRef: {resource: requests.cpu, divisor: "1"}
     {{- include "kvorum.commonEnv" (list $root $set "server") | indent 4 }}
     {{- include "kvorum.sizeEnv" (list $root "KVORUM_PODS" "pods") | indent 4 }}
+    {{- include "kvorum.optionalSizeEnv" (list $root "KVORUM_SYNC" "sync") | indent 4 }}
     {{- include "kvorum.passwordEnv" (list $root "REDIS_PASSWORD") | indent 4 }}
     {{- $env := list "REDIS_PORT_NUMBER" $port "REDIS_TLS_PORT_NUMBER" $port "KVORUM_MAXMEMORY_PERCENT" (int $v.maxmemoryPercent) -}}
     {{- if include "kvorum.userSecret" $root }}{{ $env = concat $env (list "KVORUM_USERS" (include "kvorum.users" (list $root false))) }}{{ end -}}
+    {{- /* No line of the configuration, because only the pod can see whether its volume has a stale AOF. */ -}}
+    {{- if and (ne $set.role "cluster") (not $v.existingConfigmap) }}{{ $env = concat $env (list "KVORUM_AOF_BY_DEFAULT" "yes") }}{{ end -}}
     {{- if $standIn }}{{ $env = concat $env (list "KVORUM_RELAY_PORT" (int $v.master.standIn.containerPort)) }}{{ end -}}
     {{- /* A member of a group with min-sync-replicas must not wait, unready, for pods that start only after it: programs/kube/health/group.go. */ -}}
     {{- if and (ne $set.role "master") (ne (toString $set.pod.podManagementPolicy) "Parallel") }}{{ $env = concat $env (list "KVORUM_ORDERED_START" "yes") }}{{ end -}}
@@ -104,10 +107,7 @@
     - name: KVORUM_ZONE
       valueFrom:
         fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
-    {{- /* Optional, because a rollback removes the key while these pods still run. */}}
-    - name: KVORUM_SPREAD_DELAY
-      valueFrom:
-        configMapKeyRef: {name: {{ include "kvorum.fullname" $root }}-size, key: spreadDelay, optional: true}
+      {{- include "kvorum.optionalSizeEnv" (list $root "KVORUM_SPREAD_DELAY" "spreadDelay") | indent 4 }}
       {{- $env = concat $env (list "REDIS_AOF_ENABLED" $set.pod.useAOFPersistence) -}}
     {{- end -}}
     {{- include "kvorum.env" $env | indent 4 }}

@@ -1,7 +1,7 @@
 {{/*
-What an upgrade looks up in the running release. lookup finds nothing under helm template, Argo CD and --dry-run=client, so the
+What the chart looks up in the running release. lookup finds nothing under helm template, Argo CD and --dry-run=client, so the
 chart must work without any of this. A lookup that RBAC forbids stops Helm: objects other than the release's own are read only
-when an upgrade is about to do harm.
+when an upgrade is about to do harm, or an installation leaves the value sync open.
 */}}
 
 {{/* As YAML: the stateful sets that would have the data in the other architectures, each with its headless service. */}}
@@ -151,4 +151,28 @@ data: {{ toJson $secret.data }}
 {{- else -}}
 {{- lookup "v1" "ConfigMap" (include "kvorum.namespace" .) (print (include "kvorum.fullname" .) "-size") | dig "data" "spreadDelay" "" -}}
 {{- end -}}
+{{- end -}}
+
+{{/* As YAML: the stateful set with the data as Kubernetes has it, empty if there is none. */}}
+{{- define "kvorum.runningSet" -}}
+{{- with first (include "kvorum.sets" . | fromYaml).sets -}}
+  {{- lookup "apps/v1" "StatefulSet" (include "kvorum.namespace" $) (print (include "kvorum.fullname" $) .suffix) | toYaml -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Not empty if the pods of the release are those of another chart, such as Bitnami's. */}}
+{{- define "kvorum.runsOtherChart" -}}
+{{- with include "kvorum.runningSet" . | fromYaml }}{{ if not (contains "KVORUM_SET" (toJson .spec)) }}yes{{ end }}{{ end -}}
+{{- end -}}
+
+{{/*
+Not empty if Kubernetes says that the release inherits neither pods nor volumes. .Release.IsInstall does not tell: it is always true
+under helm template and Argo CD. There the result of lookup lacks the key items, which even an empty list has.
+*/}}
+{{- define "kvorum.startsEmpty" -}}
+{{- $claims := lookup "v1" "PersistentVolumeClaim" (include "kvorum.namespace" .) "" -}}
+{{- $own := printf "^redis-data-%s%s-[0-9]+$" (include "kvorum.fullname" .) (first (include "kvorum.sets" . | fromYaml).sets).suffix -}}
+{{- $isEmpty := and (hasKey $claims "items") (not (include "kvorum.runningSet" . | fromYaml)) -}}
+{{- range $claims.items }}{{ if regexMatch $own .metadata.name }}{{ $isEmpty = false }}{{ end }}{{ end -}}
+{{- if $isEmpty }}yes{{ end -}}
 {{- end -}}

@@ -13,8 +13,10 @@
   existingConfigmap may configure the master and the replicas differently
 {{- else if ne (pick $v.master "configuration" "disableCommands" "extraFlags" | toJson) (pick $v.replica "configuration" "disableCommands" "extraFlags" | toJson) -}}
   configuration, disableCommands or extraFlags differ between master and replica
-{{- else if not (regexMatch "(?im)(^\\s*|--)appendonly\\s+\"?yes" (print $lines "\n" $flags)) -}}
-  the configuration lacks appendonly yes
+{{- else if not (include "kvorum.hasAOF" .) -}}
+  the configuration has appendonly no
+{{- else if eq (include "kvorum.sync" .) "yes" -}}
+  replication is synchronous
 {{- else if regexMatch "(?im)(^\\s*|--)(min-(sync-replicas|replicas-to-write|slaves-to-write)\\s+[^0\\s]|(replicaof|slaveof)\\s)" (print $lines "\n" $flags) -}}
   the master takes writes only with replicas, or follows another server
 {{- else if regexMatch "(?i)rename-command\\s+(failover|replicaof|client|info)\\s" (print $lines "\n" $flags) -}}

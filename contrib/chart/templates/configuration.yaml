@@ -7,11 +7,12 @@ kind: ConfigMap
 data: {{- include "kvorum.files" . | fromYaml | toYaml | nindent 2 }}
 {{- end }}
 ---
-# Containers read these numbers at their start, so a change of them restarts no pod.
+# Containers read these values at their start, so a change of them restarts no pod.
 apiVersion: v1
 kind: ConfigMap
 {{ include "kvorum.metadata" (dict "root" . "suffix" "-size") }}
 data:
+  sync: {{ include "kvorum.sync" . | quote }}
   {{- if eq $kind "cluster" }}
   pods: {{ int $v.cluster.nodes | quote }}
   replicas: {{ int $v.cluster.replicas | quote }}

@@ -145,6 +145,23 @@ func TestLogIsTurnedOnIfItHasTheNewestData(t *testing.T) {
 	}
 }
 
+func TestPreferredAOFReplacesNoNewerSnapshot(t *testing.T) {
+	for _, row := range []struct {
+		text  string
+		files []string // files in the data directory, the oldest first
+		want  bool
+	}{
+		{"", nil, true}, {"save 60 1", []string{dump}, true}, {"", []string{dump, log}, true},
+		{"", []string{log, dump}, false}, {"appendonly no", nil, false},
+	} {
+		enterVolume(t, row.files...)
+		cfg, err := completed(t, func(s *Setup) error { s.PreferAOF(); s.Defaults(); return nil }, row.text)
+		if err != nil || cfg.Bool("appendonly") != row.want {
+			t.Errorf("%+v: appendonly is %v: %v", row, cfg.Bool("appendonly"), err)
+		}
+	}
+}
+
 func TestVariablesOfServicesAreNoSettings(t *testing.T) {
 	t.Chdir(t.TempDir())
 	links := []string{"REDIS_REPLICA_PORT=tcp://192.0.2.7:6379", "VALKEY_CLUSTER_ANNOUNCE_PORT=udp://[2001:db8::7]:6379", "REDIS_REPLICA_SERVICE_HOST=192.0.2.7"}

@@ -133,16 +133,28 @@ func (s *Setup) adoptAOF() {
 	}
 }
 
+// mayLoadOlderAOF reports whether appendonly yes could load an AOF although the RDB file is newer.
+func (s *Setup) mayLoadOlderAOF() bool {
+	state := s.inspect()
+	return state.RDBNewer && state.AOF != datadir.Outdated // the server itself passes over an outdated one
+}
+
+// PreferAOF turns the AOF on if the configuration leaves that open, unless an AOF that was turned off long ago could replace newer
+// data. Defaults, which is called afterwards, warns of that.
+func (s *Setup) PreferAOF() {
+	if !s.mayLoadOlderAOF() {
+		s.Default("appendonly", "yes")
+	}
+}
+
 var errWhichFile = errors.New("the RDB file in the data directory is newer than the AOF, which may be outdated. " +
 	"Set REDIS_AOF_ENABLED=no to load the RDB file, as the official image does, or REDIS_AOF_ENABLED=yes to load the AOF, as Bitnami's does")
 
 // checkDefaultAOF is called when only Bitnami's default turns the AOF on. Bitnami's images do not use the working directory, so an AOF of
 // Redis in it is from the official image, and may have been turned off long ago.
 func (s *Setup) checkDefaultAOF() error {
-	state := s.inspect()
-	older := state.RDBNewer && state.AOF != datadir.Outdated // the server itself passes over an outdated one
 	_, err := os.Stat(filepath.Join(s.Config.String("appenddirname"), s.Config.String("appendfilename")+aof.LockSuffix))
-	if wasOurs := err == nil; older && !wasOurs && s.isOfficialDir() {
+	if wasOurs := err == nil; s.mayLoadOlderAOF() && !wasOurs && s.isOfficialDir() {
 		return errWhichFile
 	}
 	return nil

@@ -52,6 +52,7 @@ func (p *set) clusterNode(s *container.Setup) error {
 	if err := cmp.Or(p.err, s.Err(), c.Check()); err != nil {
 		return err
 	}
+	p.applySyncOff(s.Access(), s.Log)
 	own := health.NoteOf(s.Config)
 	err := whenEnding(func() {
 		together := endTogether(own, s.Log, stepsDown, deletionSkewMax)

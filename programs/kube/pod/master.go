@@ -62,6 +62,7 @@ func (p *set) master(s *container.Setup) error {
 	if p.err != nil {
 		return p.err
 	}
+	p.applySyncOff(h.access, s.Log)
 	follows, lends := false, wasHandedOver || h.terms != ""
 	if empty && p.size > 0 {
 		p.fetchData(p.newWaiter(s), h.access, lends)

@@ -136,6 +136,9 @@ const (
 // dataServer adds what every data server of the chart has. It returns the first error.
 func (p *set) dataServer(s *container.Setup) error {
 	s.Variables()
+	if os.Getenv("KVORUM_AOF_BY_DEFAULT") != "" {
+		s.PreferAOF()
+	}
 	s.Defaults()
 	addUsers(s)
 	if percent, limit := p.number("KVORUM_MAXMEMORY_PERCENT"), p.number("KVORUM_MEMORY_LIMIT"); percent > 0 && limit > 0 {

@@ -165,6 +165,7 @@ func (p *set) node(s *container.Setup) error {
 	}
 	handsOver := !s.Config.IsSet("shutdown-on-sigterm")
 	s.Default("shutdown-on-sigterm", "failover")
+	p.applySyncOff(s.Access(), s.Log)
 	if err := p.chooseRole(s); err != nil {
 		return err
 	}

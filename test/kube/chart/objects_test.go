@@ -252,7 +252,8 @@ func TestNotesSayWhyThereIsNoStandIn(t *testing.T) {
 	for values, want := range map[string]string{
 		"replica: {persistence: {enabled: false}}":                                     "no persistence",
 		"master: {configuration: maxmemory 1gb}":                                       "differ between master and replica",
-		"commonConfiguration: save 60 1":                                               "lacks appendonly yes",
+		"commonConfiguration: appendonly no":                                           "has appendonly no",
+		"sync: true":                                                                   "is synchronous",
 		`commonConfiguration: "appendonly yes\nmin-sync-replicas 1"`:                   "only with replicas",
 		"{master: {disableCommands: &d [CLIENT]}, replica: {disableCommands: *d}}":     "is disabled",
 		"replica: {lifecycleHooks: {preStop: {exec: {command: [x]}}}}":                 "has a preStop",

@@ -121,7 +121,7 @@ func TestUpgradeFromBitnamiAndRollback(t *testing.T) {
 
 func TestUpgradeFromPodsOfRedisKeepsDataAndPassword(t *testing.T) {
 	t.Parallel()
-	for name, values := range map[string]string{"sentinels": sentinels, "cluster": cluster} {
+	for name, values := range map[string]string{"sentinels": defaultSentinels, "cluster": cluster} {
 		t.Run(name, func(t *testing.T) {
 			d := newDeployment(t)
 			d.must(d.install(d.redisChart(values)))
@@ -136,8 +136,10 @@ func TestUpgradeFromPodsOfRedisKeepsDataAndPassword(t *testing.T) {
 			}
 			d.await("agreement", d.disagreement)
 			d.write()
+			d.refused("upgrade without it first", values, syncOn)
 			d.upgrade(values)
 			d.runs("kvorum", "of-bitnami")
+			d.awaitSync(false)
 		})
 	}
 }

@@ -25,7 +25,7 @@ func TestMasterWithoutItsVolumeGetsTheDataOfItsReplicas(t *testing.T) {
 }
 
 func TestMasterThatSavesNothingGetsTheDataOfItsReplicas(t *testing.T) {
-	d := deploy(t, `{commonConfiguration: 'save ""', auth: {enabled: false}, replica: {replicaCount: 1}}`)
+	d := deploy(t, `{commonConfiguration: "appendonly no\nsave ''", auth: {enabled: false}, replica: {replicaCount: 1}}`)
 	for range 2 {
 		d.kill("my-redis-master-0", 0)
 		d.verify()

@@ -74,3 +74,19 @@ func TestSlotsComeBackWithPodsThatWereScaledAway(t *testing.T) {
 	d.kubectl("scale", "statefulset/my-redis-cluster", "--replicas", "4")
 	d.verify()
 }
+
+func TestResizeJobMovesSlotsToWeakerPersistenceOnlyByForce(t *testing.T) {
+	size := func(nodes int) string { return fmt.Sprintf("cluster: {nodes: %d, replicas: 0}", nodes) }
+	const added = "my-redis-cluster-3"
+	d := deploy(t, cluster, size(3))
+	d.helm(cluster, size(4), "updateJob: {enabled: false}")
+	d.settle()
+	d.ask(added, 6379, "CONFIG", "SET", "appendonly", "no")
+	d.refused("my-redis-cluster-resize", cluster, size(4))
+	if log := d.kubectl("logs", "job/my-redis-cluster-resize"); !strings.Contains(log, "updateJob.force=true") || d.nodes(added)[0].Slots.Len() > 0 {
+		t.Fatalf("the job has moved slots, or does not name the override:\n%s", log)
+	}
+	d.helm(cluster, size(4), "updateJob: {force: true}")
+	d.shards(4)
+	d.verify()
+}

@@ -31,7 +31,7 @@ func TestDeletingAllPodsLosesNoWrite(t *testing.T) {
 func TestDeletingAllPodsLosesNoWriteIfTheMasterComesBackLate(t *testing.T) {
 	t.Parallel()
 	for name, values := range map[string][]string{
-		"sentinels": {"sentinel: {enabled: true, failoverTimeout: 10000}"},
+		"sentinels": {sentinels, "sentinel: {failoverTimeout: 10000}"},
 		"cluster":   {cluster, `redis: {configmap: "cluster-node-timeout 5000\ncluster-replica-validity-factor 0"}`},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -119,7 +119,7 @@ func (d *deployment) promote(pod string) {
 // A stateful set starts the next pod only when the previous one is ready, and no member serves before the others run.
 func TestGroupWithSynchronousReplicationStartsInOrder(t *testing.T) {
 	t.Parallel()
-	for name, values := range map[string]string{"replication": "replica: {replicaCount: 2}", "sentinels": sentinels} {
+	for name, values := range map[string]string{"replication": "replica: {replicaCount: 2}", "sentinels": defaultSentinels} {
 		t.Run(name, func(t *testing.T) {
 			const synchronous = `commonConfiguration: "appendonly yes\nmin-sync-replicas 1"`
 			d := deploy(t, values, synchronous)

@@ -128,7 +128,8 @@ func TestUpgradeFromAnEarlierReleaseAndRollback(t *testing.T) {
 			d.verify()
 			password := d.password()
 			d.must(d.runHelm("upgrade", "my", chart, "--reuse-values", "--dry-run=server")) // these values lack the chart's newer keys
-			d.rollOut(func() { d.helm(row.values) })
+			d.rollOut(func() { d.helm(row.values, "sync: ''") })
+			d.awaitSync(false)
 			row.check(d)
 			d.rollBack(1)
 			d.runs("kvorum", password)

@@ -142,7 +142,7 @@ func TestOneServerKeepsItsPasswordAndItsData(t *testing.T) {
 // Loading takes longer than the probes wait for a server that does not answer.
 func TestNoProbeKillsAServerThatLoads(t *testing.T) {
 	const strictProbe = "{periodSeconds: 2, failureThreshold: 5}"
-	values := []string{"{architecture: standalone, commonConfiguration: 'save 3600 1', master: {startupProbe: " + strictProbe + ", livenessProbe: " + strictProbe + "}}"}
+	values := []string{"{architecture: standalone, commonConfiguration: \"appendonly no\\nsave 3600 1\", master: {startupProbe: " + strictProbe + ", livenessProbe: " + strictProbe + "}}"}
 	d := deploy(t, values...)
 	// One worker loads for 25 seconds. The delay is short, because INFO waits for the end of a batch of keys.
 	d.ask(masterPod, 6379, "EVAL", "for i = 1, 25000 do redis.call('SET', i, i) end", 0)
