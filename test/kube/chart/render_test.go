@@ -112,7 +112,7 @@ func renderChart(t *testing.T, dir string, values ...string) (*release, error) {
 
 	r := &release{objects: map[string]meta.Object{}, notes: rendered.Info.Notes}
 	for _, document := range documents {
-		if err := r.add([]byte(document)); err != nil {
+		if err := r.add([]byte(document + "\n")); err != nil {
 			return nil, fmt.Errorf("%w\n%s", err, document)
 		}
 	}

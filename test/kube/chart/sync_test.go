@@ -37,7 +37,7 @@ func TestSyncGivesTheSettingsOfInit(t *testing.T) {
 	} {
 		have, without := render(t, values, "sync: true").directives(), render(t, values).directives()
 		for _, line := range want {
-			if !strings.HasPrefix(line, "#") && !slices.Contains(have, line) {
+			if line != "" && line[0] != '#' && !slices.Contains(have, line) {
 				t.Errorf("%s lacks %q", values, line)
 			}
 		}
