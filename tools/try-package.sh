@@ -2,7 +2,7 @@
 # usage: tools/try-package.sh FILE.deb
 #
 # Installs the package into an empty root, has the installed server serve with the installed
-# configuration, and looks whether data that it was given survive a restart. A Sentinel starts, too.
+# configuration, and looks whether data survive an upgrade from a snapshot, and a crash. A Sentinel starts, too.
 set -eu -o pipefail
 cd "$(dirname "$0")/.."
 
@@ -52,7 +52,7 @@ done
 serve() {
 	owner=$(sed -n 's/^kvorum:[^:]*:\([0-9]*\):\([0-9]*\):.*/\1:\2/p' "$root/etc/passwd")
 	chroot --userspec="$owner" "$root" /usr/bin/kvorum server /etc/kvorum/kvorum.conf \
-		--port 0 --unixsocket /var/lib/kvorum/socket &
+		--port 0 --unixsocket /var/lib/kvorum/socket "$@" &
 	pid=$!
 	await
 }
@@ -69,12 +69,16 @@ await() {
 }
 ask() { redis-cli -s "$root/var/lib/kvorum/socket" "$@" 2>/dev/null || true; }
 
-serve
+serve --appendonly no # as packages up to 0.5.0
 [ "$(ask SET greeting hello)" = OK ]
-ask SHUTDOWN SAVE
+kill "$pid"
 wait "$pid"
 serve
-[ "$(ask GET greeting)" = hello ]
+[ "$(ask APPEND greeting ' again')" = 11 ]
+kill -9 "$pid"
+wait "$pid" 2>/dev/null || true
+serve
+[ "$(ask GET greeting)" = 'hello again' ]
 [ "$(ask CONFIG REWRITE)" = OK ]
 ask SHUTDOWN NOSAVE
 wait "$pid"
