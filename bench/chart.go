@@ -37,7 +37,7 @@ var panels = []struct {
 		{"Restart from a snapshot", "restart", "500 000 strings: start from an RDB file"},
 		{"Restart when full, compression on", "compression", "all keys: start from the RDB file"},
 		{"BGSAVE under load, no rdbcompression", "bgsave", savedStrings + ": duration"},
-		{"Failover after a crash", "failover", crashRow},
+		{"Failover after a crash, with --async", "failover", crashRow},
 		{"Failover after a crash, with --sync", "failover", syncCrashRow},
 	}},
 }

@@ -20,7 +20,7 @@ const (
 	faultRounds  = 5
 	trialsPerCPU = 4 // they mostly wait
 
-	crashRow     = "Sentinel, `kill -9`"
+	crashRow     = "Sentinel with `--async`, `kill -9`"
 	syncCrashRow = "Sentinel with `--sync`, `kill -9`"
 )
 
@@ -45,7 +45,7 @@ func failovers(r *run) {
 		}
 		for _, kind := range []string{sentinelKind, clusterKind} {
 			var line []*cell
-			for column, p := range []launch.Program{r.kvorum("kvorum --sync"), r.kvorum("kvorum"), r.peer("Redis"), r.peer("Valkey")} {
+			for column, p := range []launch.Program{r.kvorum("kvorum --sync"), r.kvorum("kvorum --async"), r.peer("Redis"), r.peer("Valkey")} {
 				line = append(line, &cell{trial: trial{Program: p, Kind: kind, Sync: column == 0, Fault: i}})
 			}
 			all, lines = append(all, line...), append(lines, append(line, etcd))
@@ -60,7 +60,7 @@ func failovers(r *run) {
 		r.fillCell(all[i])
 	})
 
-	table := "| Fault | Deployment | kvorum `--sync` | kvorum | Redis | Valkey | etcd |\n|---|---|--:|--:|--:|--:|--:|"
+	table := "| Fault | Deployment | kvorum | kvorum `--async` | Redis | Valkey | etcd |\n|---|---|--:|--:|--:|--:|--:|"
 	for _, line := range lines {
 		table += "\n| " + faults[line[0].Fault].title + " | " + line[0].Kind + " |"
 		for _, c := range line {

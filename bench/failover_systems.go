@@ -44,8 +44,8 @@ func (d *testbed) deployFromInit() {
 	if !d.isAged() {
 		words = append(words, "--no-tls")
 	}
-	if d.Sync {
-		words = append(words, "--sync")
+	if !d.Sync {
+		words = append(words, "--async")
 	}
 	d.output(d.command(d.ours, words...))
 	var description struct{ Passwords struct{ Admin string } }

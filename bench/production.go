@@ -16,7 +16,7 @@ import (
 	"kvorum/client"
 )
 
-// A server as kvorum init configures it.
+// A server as kvorum init --async configures it.
 
 const (
 	appUser       = "app"
@@ -37,7 +37,7 @@ type initOutput struct {
 }
 
 func production(r *run) {
-	generated := r.runInit()
+	generated := r.runInit("--async")
 	r.scope(func() {
 		sides := r.withAllPeers()
 		for _, s := range sides {

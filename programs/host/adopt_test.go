@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"kvorum/programs/safety"
 	"testing/synctest"
 	"time"
+
+	"kvorum/programs/safety"
 )
 
 func initOutput(t *testing.T, dir, args string) string {

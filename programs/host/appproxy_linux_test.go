@@ -91,7 +91,7 @@ func TestAppProxyHidesASilentHostFromLibraries(t *testing.T) {
 	need.Long(t)
 	need.File(t, "/usr/lib/python3/dist-packages/redis")
 	t.Parallel()
-	for _, args := range []string{"cluster", "sentinel --sync"} {
+	for _, args := range []string{"cluster --async", "sentinel"} {
 		t.Run(args, func(t *testing.T) {
 			f := newFleet(t)
 			must(t, errors.Join(topology.AskAll(f.init(args), (*fakeHost).install)...))

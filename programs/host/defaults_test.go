@@ -13,7 +13,7 @@ func TestOnlyNewAsynchronousDeploymentsGetALagTarget(t *testing.T) {
 			return strings.Contains(contents(t, dir)["a/shop-6379.conf"], "\nrepl-lag-target 10\n")
 		}
 		dir := filepath.Join(t.TempDir(), "shop")
-		if !hasTarget(dir, "") || !hasTarget(dir, ",d") {
+		if !hasTarget(dir, " --async") || !hasTarget(dir, ",d") {
 			t.Errorf("a new %s has no target, or loses it", kind)
 		}
 		if hasTarget(filepath.Join(t.TempDir(), "shop"), " --sync") {

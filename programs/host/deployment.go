@@ -51,7 +51,7 @@ type deployment struct {
 	Sites     []string `json:"sites,omitempty"` // none, or the names of the first and the second site
 
 	Removed   []member `json:"removed,omitempty"`   // by --remove. Only their nodes are ever deleted
-	SyncAdded bool     `json:"syncAdded,omitempty"` // it has begun without --sync
+	SyncAdded bool     `json:"syncAdded,omitempty"` // it has begun as an asynchronous one
 
 	Backup backupPlan `json:"backup,omitzero"`
 	Lost   lostSite   `json:"lostSite,omitzero"`
@@ -153,7 +153,7 @@ func (d *deployment) domains() (domains [][]int, areZones bool) {
 func (d *deployment) distribute(shards int) error {
 	domains, _ := d.domains()
 	if shards > nodesPerHostMax*len(domains)/d.copies() {
-		return fmt.Errorf("%d shards need more than %d nodes in a host or zone", shards, nodesPerHostMax)
+		return fmt.Errorf("%d shards of %d nodes need more than %d nodes in a host or zone", shards, d.copies(), nodesPerHostMax)
 	}
 	if !placement.Feasible(shards, len(domains)) {
 		return fmt.Errorf("with --shards %d, one host or zone has at least half of the masters, and its loss stops the cluster. Use 3, or 5 and more", shards)

@@ -11,10 +11,10 @@ func TestOnlyNewDeploymentsFailOverFast(t *testing.T) {
 	const oldCluster, oldSentinel = "cluster-node-timeout 5000", "sentinel down-after-milliseconds shop 5000"
 	relevant := regexp.MustCompile(`(?m)^[^#\n]*(fast-failover|restart-wait|min-replicas|node-timeout|validity|down-after).*`)
 	for _, test := range []struct{ options, fresh, existing string }{
-		{"cluster", "repl-fast-failover yes, " + oldCluster, oldCluster},
-		{"cluster --sync", "repl-fast-failover yes, min-sync-restart-wait 30, cluster-replica-validity-factor 25, cluster-node-timeout 2000", oldCluster},
-		{"sentinel", "repl-fast-failover yes, min-replicas-to-write 1, " + oldSentinel + ", sentinel fast-failover shop yes", oldSentinel},
-		{"sentinel --sync", "repl-fast-failover yes, min-sync-restart-wait 30, sentinel down-after-milliseconds shop 2000, sentinel fast-failover shop yes", oldSentinel},
+		{"cluster --async", "repl-fast-failover yes, " + oldCluster, oldCluster},
+		{"cluster", "repl-fast-failover yes, min-sync-restart-wait 30, cluster-replica-validity-factor 25, cluster-node-timeout 2000", oldCluster},
+		{"sentinel --async", "repl-fast-failover yes, min-replicas-to-write 1, " + oldSentinel + ", sentinel fast-failover shop yes", oldSentinel},
+		{"sentinel", "repl-fast-failover yes, min-sync-restart-wait 30, sentinel down-after-milliseconds shop 2000, sentinel fast-failover shop yes", oldSentinel},
 	} {
 		expect := func(dir, want string) {
 			runInit(t, dir, test.options+" --no-tls --hosts a,b,c", "")

@@ -99,15 +99,6 @@ func (d *deployment) fill() error {
 	return d.check()
 }
 
-// applySync turns --sync on in a deployment that has begun without it.
-func (p *project) applySync(o *initOptions) error {
-	if !o.sync || p.Sync {
-		return nil
-	}
-	p.Sync, p.SyncAdded = true, true
-	return p.fill()
-}
-
 // describeChanges says what installing the files will do to a deployment that was described by before.
 func (d *deployment) describeChanges(out io.Writer, before *deployment) {
 	var changes text

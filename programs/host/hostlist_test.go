@@ -11,7 +11,7 @@ func TestInitChangesTheHosts(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "shop")
 	for _, step := range []struct{ args, says, shape string }{
-		{"--no-tls --hosts=localhost, b, c", "cannot reach localhost", "3: localhost2 b2 c2"},
+		{"--async --no-tls --hosts=localhost, b, c", "cannot reach localhost", "3: localhost2 b2 c2"},
 		{"--hosts a,b,c", "add --remove localhost. If no host is installed yet, delete", "3: localhost2 b2 c2"},
 		{"--hosts a,b,c --remove localhost", "localhost leaves", "3: b2 c2 a2"},
 		{"--hosts a,b,c --remove localhost", "No host's files have changed", "3: b2 c2 a2"},

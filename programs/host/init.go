@@ -34,6 +34,8 @@ type project struct {
 	Declined  []laterDefault `json:"declined,omitempty"`
 	CertNames []certName     `json:"certNames,omitempty"`
 
+	SyncDefaultOf string `json:"syncDefaultOf,omitempty"` // the ID that got Sync by default: see confirmMode
+
 	history         history                   // from historyFile
 	backupVariables backupprogram.Environment // of the operator's backupFile
 }
@@ -58,6 +60,9 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 		return err
 	}
 	p.warnOfFixedSettings(out)
+	if err := p.confirmMode(o); err != nil {
+		return err
+	}
 	before := p.deployment
 	before.Hosts = slices.Clone(p.Hosts)
 	tolerated, err := p.applyAll(dir, o, &before, out)
@@ -114,10 +119,7 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	if err := p.writeRemoved(o.dir); err != nil {
 		return err
 	}
-	if isNew {
-		fmt.Fprintf(out, "Created a new deployment, with new secrets, in %s.\n", absolute(o.dir))
-	}
-	p.describe(out, o.dir, expiries)
+	p.describe(out, o.dir, isNew, expiries)
 	describeCertificates(out, requests)
 	p.describeDefaults(out, o, adopted)
 	p.describeOutcome(out, o, &before)
@@ -189,7 +191,8 @@ func openProject(dir directory, o *initOptions) (p *project, isNew bool, err err
 	if o.renew || o.rotateCA != "" || len(o.remove) > 0 {
 		return nil, false, fmt.Errorf("--remove, --renew and --rotate-ca need the directory of an earlier kvorum init, and there is none at %s", absolute(dir.path))
 	}
-	p.deployment = deployment{Name: filepath.Base(absolute(dir.path)), ID: rand.Text(), Kind: o.kind, Port: cmp.Or(o.port, defaultPort), Sync: o.sync, TLS: !o.noTLS}
+	p.deployment = deployment{Name: filepath.Base(absolute(dir.path)), ID: rand.Text(), Kind: o.kind, Port: cmp.Or(o.port, defaultPort), TLS: !o.noTLS}
+	p.chooseMode(o)
 	p.Defaults = slices.Clone(laterDefaults)
 	p.DataDir = o.dataDir
 	p.Passwords = passwords{Admin: rand.Text(), App: rand.Text(), Replication: rand.Text(), Sentinel: rand.Text(), Proxy: rand.Text()}
@@ -257,6 +260,8 @@ func (p *project) allows(o *initOptions) error {
 		return fixed("change its --data-dir")
 	case hasSites && (o.sync && !p.Sync || slices.ContainsFunc(o.remove, func(host string) bool { return p.index(host) >= 0 })):
 		return errors.New("with a standby site, kvorum init can neither turn on --sync nor remove a host. A host can be replaced under its own name")
+	case o.async && p.Sync:
+		return fixed("turn off synchronous replication")
 	case o.noTLS && p.TLS:
 		return fixed("turn off TLS")
 	case !p.TLS && (o.renew || o.certs != "" || o.rotateCA != ""):
@@ -286,8 +291,11 @@ func (p *project) allows(o *initOptions) error {
 	return nil
 }
 
-func (p *project) describe(out io.Writer, dir string, expiries []time.Time) {
-	shape, replication := "a master with replicas and Sentinels", "asynchronous replication (a crash can lose the last writes)"
+func (p *project) describe(out io.Writer, dir string, isNew bool, expiries []time.Time) {
+	if isNew {
+		fmt.Fprintf(out, "Created a new deployment, with new secrets, in %s.\n", absolute(dir))
+	}
+	shape, replication := "a master with replicas and Sentinels", "asynchronous replication"
 	if p.Kind == clustered {
 		shape = fmt.Sprintf("a cluster of %d shards", p.Shards)
 	}
@@ -295,6 +303,9 @@ func (p *project) describe(out io.Writer, dir string, expiries []time.Time) {
 		replication = "synchronous replication"
 	}
 	fmt.Fprintf(out, "%s is %s on %d hosts, with %s.\n", p.Name, shape, len(p.Hosts), replication)
+	if isNew {
+		p.describeMode(out)
+	}
 	p.describeWitness(out)
 	if p.policy().LimitsRestartWait() {
 		fmt.Fprintln(out, safety.RestartWaitPrice)

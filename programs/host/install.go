@@ -192,6 +192,11 @@ func (s *session) checkFixedSettings(installed manifest) error {
 		return fmt.Errorf("these files have the --port %d, so the servers would start without their data. %s", s.Port, correct("port", former.Port))
 	case former.TLS != s.TLS && slices.ContainsFunc(former.own(), s.active):
 		return fmt.Errorf("TLS cannot be turned on or off while the services run. %s", correct("tls", former.TLS))
+	case !former.Sync && s.Sync && !s.SyncAdded:
+		return fmt.Errorf("this host is asynchronous, and these files are of a deployment that began synchronous. %s. "+
+			"After that, kvorum init --sync can convert it", correct("sync", false))
+	case former.Sync && !s.Sync && !s.revert:
+		return fmt.Errorf("this host is synchronous, and these files would turn that off. %s", correct("sync", true))
 	case !former.hasWitness() && s.hasWitness():
 		return fmt.Errorf("the deployment has three data hosts by now, and cannot get a witness. Repeat kvorum init with %s in --hosts", s.Hosts[hostsMin-1].Name)
 	}

@@ -20,13 +20,14 @@ import (
 type initOptions struct {
 	given []string // the names of the options
 
-	kind               kind
-	dir                string
-	hosts, zones       []string
-	port, shards       int
-	maxMemory, certs   string
-	sync, noTLS, renew bool
-	adoptDefaults      bool
+	kind             kind
+	dir              string
+	hosts, zones     []string
+	port, shards     int
+	maxMemory, certs string
+	sync, async      bool
+	noTLS, renew     bool
+	adoptDefaults    bool
 
 	adopt, decline []laterDefault
 	dataDir        string
@@ -81,7 +82,8 @@ func initGroups() []usage.Group[initOptions] {
 				o.zones = splitList(v)
 				return nil
 			}),
-			option("--sync", "", "synchronous replication: no failover loses an acknowledged write", usage.Flag(func(o *initOptions) { o.sync = true })),
+			option("--sync", "", "synchronous replication, the default of a new deployment: no failover loses an acknowledged write", usage.Flag(func(o *initOptions) { o.sync = true })),
+			option("--async", "", "asynchronous replication for a new deployment: a failover can lose writes, and a shard has one replica instead of two", usage.Flag(func(o *initOptions) { o.async = true })),
 			option("--shards", "N", "masters of a cluster (one per host)", func(o *initOptions, v string) error { return setCount(&o.shards, v) }),
 			option("--maxmemory", "SIZE", "memory limit of each data server, such as 4gb (none)", setMaxMemory),
 			option("--port", "PORT", "the first client port; all other ports move with it (6379)", func(o *initOptions, v string) error { return setCount(&o.port, v) }),
@@ -191,12 +193,13 @@ func InitPage() *usage.Page {
 		},
 		Commands: []usage.Command{
 			{Name: "cluster", Args: "NAME", Help: "shards with replicas on other hosts",
-				Example: "shop --hosts a,b,c --sync", Sections: []string{"The deployment", "A standby site, for a cluster", "TLS"}},
+				Example: "shop --hosts a,b,c", Sections: []string{"The deployment", "A standby site, for a cluster", "TLS"}},
 			{Name: "sentinel", Args: "NAME", Help: "one master; each host has a data server, a Sentinel and a proxy",
 				Example: "shop --hosts a,b,c --maxmemory 4gb", Sections: []string{"The deployment", "TLS"}},
 		},
 		Examples: []usage.Example{
-			{Line: "kvorum init cluster shop --hosts a,b,c --sync", Does: "Describe a cluster that loses no acknowledged write"},
+			{Line: "kvorum init sentinel shop --hosts a,b,c", Does: "Describe a deployment that loses no acknowledged write"},
+			{Line: "kvorum init cluster shop --hosts a,b,c", Does: "The same with shards"},
 			{Line: "kvorum init cluster shop --hosts d,b,c --remove a", Does: "Replace the host a by d"},
 			{Line: "kvorum init cluster shop --standby-hosts x,y,z", Does: "Add a standby site"},
 			{Line: "kvorum init cluster shop --renew", Does: "Renew its certificates"},
@@ -291,6 +294,8 @@ func parseInit(args []string) (*initOptions, error) {
 		return nil, errors.New("a host cannot be in both --hosts and --remove")
 	case slices.ContainsFunc(o.adopt, func(name laterDefault) bool { return slices.Contains(o.decline, name) }):
 		return nil, errors.New("a default cannot be in both --adopt and --decline")
+	case o.sync && o.async:
+		return nil, errors.New("--sync and --async exclude each other")
 	case o.rotateCA != "" && o.certs != "":
 		return nil, errors.New("--rotate-ca creates a CA, and --certs brings your own: give one of them")
 	case o.shards != 0 && o.kind == monitored:

@@ -43,6 +43,7 @@ func (p *project) values() settingValues {
 
 	// Certificates never cause a refusal.
 	delete(tree, "certNames")
+	delete(tree, "syncDefaultOf") // it is no setting
 
 	values := settingValues{}
 	values.add("", tree)
@@ -140,7 +141,7 @@ var namingOptions = map[string][]string{
 	"defaults":    {"--adopt-defaults", "--adopt", "--decline"},
 	"declined":    {"--adopt", "--decline"},
 
-	"name": nil, "id": nil, "kind": nil, "passwords": nil,
+	"name": nil, "id": nil, "kind": nil, "passwords": nil, "syncDefaultOf": nil,
 }
 
 // names reports whether the command has stated a setting.

@@ -50,7 +50,7 @@ func TestOnlyUnintendedRevertsAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			current, other := filepath.Join(t.TempDir(), "shop"), filepath.Join(t.TempDir(), "shop")
-			evolve(t, current, "--hosts a,b,c --maxmemory 20mb;"+c.both)
+			evolve(t, current, "--async --hosts a,b,c --maxmemory 20mb;"+c.both)
 			must(t, os.CopyFS(other, os.DirFS(current)))
 			evolve(t, current, c.installed)
 			evolve(t, other, c.next)

@@ -22,7 +22,7 @@ import (
 func TestShippedSynchronousSentinels(t *testing.T) { liveThrough(t, "sentinel --sync") }
 func TestShippedCluster(t *testing.T) {
 	need.Long(t)
-	liveThrough(t, "cluster")
+	liveThrough(t, "cluster --async")
 }
 
 func liveThrough(t *testing.T, args string) {

@@ -1,7 +1,7 @@
 package host
 
-// A deployment with Sentinels can have two data hosts and a witness host. That runs the third Sentinel, and with --sync a server that
-// stores only the state of the synchronous group. It is the last of deployment.Hosts, so the first one always has data.
+// A deployment with Sentinels can have two data hosts and a witness host. That runs the third Sentinel, and if it is synchronous a server
+// that stores only the state of the group. It is the last of deployment.Hosts, so the first one always has data.
 
 import (
 	"errors"
@@ -132,8 +132,6 @@ func (d *deployment) describeWitness(out io.Writer) {
 	fmt.Fprintf(out, "The witness %s votes, and has no data and no proxy. While a data host is down, new writes have only one copy.\n", d.Hosts[hostsMin-1].Name)
 	if d.Sync {
 		fmt.Fprintf(out, "The data hosts must reach it at %s.\n", d.witnessAddress())
-	} else {
-		fmt.Fprintln(out, "Warning: a partitioned master keeps accepting writes, which are discarded when it rejoins. --sync prevents that, and is recommended.")
 	}
 }
 

@@ -25,7 +25,7 @@ func TestInitChangesADeploymentWithAWitness(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "shop")
 	for _, step := range []struct{ args, says, shape string }{
-		{"--no-tls --hosts a,b --witness c --zones x,y,z", "--sync prevents that", "a:x3 b:y3 c:z1"},
+		{"--async --no-tls --hosts a,b --witness c --zones x,y,z", "--sync prevents that", "a:x3 b:y3 c:z1"},
 		{"--hosts d,b,c --remove a", "lists the witness c", "a:x3 b:y3 c:z1"},
 		{"--hosts d,b --remove a", "a leaves", "b:y3 d:x3 c:z1"},
 		{"--sync", "c:6380", "b:y3 d:x3 c:z2"},

@@ -29,7 +29,7 @@ func (l *Lab) converge(off ...*Host) string {
 
 func TestApplyTakesADeploymentThroughItsLife(t *testing.T) {
 	need.Long(t)
-	runEach(t, []string{"cluster", "sentinel"}, func(l *Lab, kind string) {
+	runEach(t, asynchronous, func(l *Lab, kind string) {
 		l.Init(kind + " --hosts a.test,b.test,c.test")
 		l.converge()
 		data := &dataset{lab: l}
@@ -64,7 +64,7 @@ func TestApplyTakesADeploymentThroughItsLife(t *testing.T) {
 func TestApplyGivesNoSlotsToMastersWithoutReplicas(t *testing.T) {
 	need.Long(t)
 	Run(t, func(l *Lab) {
-		data := l.deployForChanges("cluster --no-tls")
+		data := l.deployForChanges("cluster --async --no-tls")
 		down := l.Hosts[2]
 		l.change(nil, "--hosts d.test")
 		PowerOff(down)
@@ -81,7 +81,7 @@ func TestApplyGivesNoSlotsToMastersWithoutReplicas(t *testing.T) {
 func TestApplyContinuesWhenTheLeavingHostLosesPower(t *testing.T) {
 	need.Long(t)
 	Run(t, func(l *Lab) {
-		data := l.deployForChanges("cluster --no-tls")
+		data := l.deployForChanges("cluster --async --no-tls")
 		old := l.Hosts[2]
 		l.change(old, "--hosts d.test")
 		l.installInTurn()
@@ -108,7 +108,7 @@ func TestApplyContinuesWhenTheLeavingHostLosesPower(t *testing.T) {
 }
 
 func TestApplyRefusesAnEditedPortOrTLS(t *testing.T) {
-	runEach(t, []string{"cluster", "sentinel"}, func(l *Lab, kind string) {
+	runEach(t, asynchronous, func(l *Lab, kind string) {
 		data := l.deployForChanges(kind)
 		path := l.Path("deployment.json")
 		for _, c := range []struct{ key, installed, edited string }{{`"port"`, "6379", "7000"}, {`"tls"`, "true", "false"}} {
@@ -131,7 +131,7 @@ func TestApplyRefusesAnEditedPortOrTLS(t *testing.T) {
 func TestApplyStopsAtAPasswordThatTheServersLack(t *testing.T) {
 	need.Long(t)
 	Run(t, func(l *Lab) {
-		data := l.deployForChanges("cluster")
+		data := l.deployForChanges("cluster --async")
 		path := l.Path("deployment.json")
 		edited := regexp.MustCompile(`"replication": "\w+"`).ReplaceAllString(l.readFile(path), `"replication": "rotated"`)
 		l.Must(os.WriteFile(path, []byte(edited), 0))

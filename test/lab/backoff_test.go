@@ -6,7 +6,7 @@ import "testing"
 
 // TCP repeats a segment 6.2 and 12.6 seconds into an outage. With this node timeout, the failover ends the outage well between the two.
 func TestProxiesDoNotAwaitAFormerMasterDuringTCPBackoff(t *testing.T) {
-	slower := deployment{"cluster", "cluster", 6500 * ms, pauses{harmless: 500 * ms, planned: 500 * ms, silent: 10500 * ms}}
+	slower := deployment{"cluster", "cluster --async", 6500 * ms, pauses{harmless: 500 * ms, planned: 500 * ms, silent: 10500 * ms}}
 	outage := func(t *trial) {
 		for _, s := range t.Services(Server) {
 			s.Must("CONFIG", "SET", "cluster-node-timeout", "6500")

@@ -87,7 +87,7 @@ func (l *Lab) wantForgotten(gone *Host) {
 
 func TestSyncIsTurnedOnAndADeadHostReplaced(t *testing.T) {
 	need.Long(t)
-	runEach(t, []string{"cluster", "sentinel"}, func(l *Lab, args string) {
+	runEach(t, asynchronous, func(l *Lab, args string) {
 		data := l.deployForChanges(args)
 		a, b, c := l.Hosts[0], l.Hosts[1], l.Hosts[2]
 		l.change(nil, "--sync")
@@ -117,7 +117,7 @@ func TestSyncIsTurnedOnAndADeadHostReplaced(t *testing.T) {
 
 func TestChangesOfHosts(t *testing.T) {
 	need.Long(t)
-	runEach(t, []string{"cluster", "cluster --sync", "sentinel", "sentinel --sync"}, func(l *Lab, args string) {
+	runEach(t, []string{"cluster --async", "cluster --sync", "sentinel --async", "sentinel --sync"}, func(l *Lab, args string) {
 		data := l.deployForChanges(args)
 		old := l.masterHost()
 		l.change(old, "--hosts d.test")
@@ -155,7 +155,7 @@ func TestChangesOfHosts(t *testing.T) {
 func TestChangesKeepTheLastCopy(t *testing.T) {
 	need.Long(t)
 	Run(t, func(l *Lab) {
-		data := l.deployForChanges("cluster")
+		data := l.deployForChanges("cluster --async")
 		a, b := l.Hosts[0], l.Hosts[1]
 		PowerOff(a, b)
 		l.change(a, "--hosts d.test")
@@ -201,7 +201,7 @@ func TestChangesAfterAPowerLossNameTheSalvage(t *testing.T) {
 func TestChangesOfCertificates(t *testing.T) {
 	need.Long(t)
 	Run(t, func(l *Lab) {
-		data := l.deployForChanges("cluster")
+		data := l.deployForChanges("cluster --async")
 		a, authority, authorityKey := l.Hosts[0], l.readFile(l.Path("ca.crt")), l.readFile(l.Path("ca.key"))
 		for _, h := range l.Hosts {
 			cert, key, err := certs.Issue([]byte(authority), []byte(authorityKey), time.Now().Add(10*time.Second), h.Name)

@@ -34,7 +34,7 @@ func (t *trial) wasReplaced() bool {
 	return slices.ContainsFunc(t.failovers, func(f failover) bool { return f.from == t.master })
 }
 
-// Check 1: no acknowledged write is lost. Without --sync, those of a master that is replaced after it has died or fallen silent may be.
+// Check 1: no acknowledged write is lost. With --async, those of a master that is replaced after it has died or fallen silent may be.
 // The list is also in order, and has nothing that was refused or never sent.
 func (t *trial) checkLoss(w *writer, findings acked.Findings[string]) {
 	mayLose := !t.deployment.isSynchronous() && t.wasReplaced() && t.fault.is(kills|cutsOff|freezes)

@@ -36,7 +36,7 @@ func (h *Host) wantNoMasters(after string) {
 
 func TestPlannedFailoversPreferRoom(t *testing.T) {
 	need.Long(t)
-	runEach(t, []string{"cluster --sync", "sentinel"}, func(l *Lab, args string) {
+	runEach(t, []string{"cluster --sync", "sentinel --async"}, func(l *Lab, args string) {
 		l.deployForChanges(args)
 		a, b, small := l.Hosts[0], l.Hosts[1], l.Hosts[2]
 		l.Must(small.Run("stop"))
@@ -63,7 +63,7 @@ func TestPlannedFailoversPreferRoom(t *testing.T) {
 
 func TestMaxMemoryOfAFullCacheChangesHostByHost(t *testing.T) {
 	need.Long(t)
-	runEach(t, []string{"cluster", "sentinel"}, func(l *Lab, args string) {
+	runEach(t, asynchronous, func(l *Lab, args string) {
 		l.deployForChanges(args+" --maxmemory 4mb", "maxmemory-policy allkeys-lru", "repl-backlog-size 64kb")
 		l.fill(4)
 		for _, limit := range []string{"8mb", "4mb"} {

@@ -13,7 +13,7 @@ import (
 // kvorum host install on new, replaced and purged hosts.
 
 func TestHostsFormAtOnceAndSurviveReplacementAndRestart(t *testing.T) {
-	runEach(t, []string{"cluster", "sentinel --sync"}, func(l *Lab, args string) {
+	runEach(t, []string{"cluster --async", "sentinel"}, func(l *Lab, args string) {
 		l.Deploy(args)
 		a, b, c := l.Hosts[0], l.Hosts[1], l.Hosts[2]
 		b.expect(ProxyPort, "MSET a 1 b 2 c 3", "OK")
@@ -42,7 +42,7 @@ func TestHostsFormAtOnceAndSurviveReplacementAndRestart(t *testing.T) {
 
 func TestSentinelHostsKeepTheDataThroughAPurgeAndTwoReplacements(t *testing.T) {
 	Run(t, func(l *Lab) {
-		l.Deploy("sentinel")
+		l.Deploy("sentinel --async")
 		a, b, c := l.Hosts[0], l.Hosts[1], l.Hosts[2]
 		l.Must(a.Run("restart"))
 		if l.masterHost() == c {
@@ -75,7 +75,7 @@ func TestSentinelHostsKeepTheDataThroughAPurgeAndTwoReplacements(t *testing.T) {
 
 func TestEmptyFirstHostIsNoMasterWhileTheOthersAreDown(t *testing.T) {
 	Run(t, func(l *Lab) {
-		l.Init("sentinel --no-tls" + threeHosts)
+		l.Init("sentinel --async --no-tls" + threeHosts)
 		a := l.Hosts[0]
 		l.Must(a.Install())
 		a.expect(ServerPort, "SET k v", "READONLY")
@@ -90,7 +90,7 @@ func TestEmptyFirstHostIsNoMasterWhileTheOthersAreDown(t *testing.T) {
 // After an apply without --lost-site, kvorum advises to uninstall. That leaves the data directories.
 func TestPurgedHostsBecomeALostSiteOneAtATime(t *testing.T) {
 	Run(t, func(l *Lab) {
-		l.Deploy("sentinel --backup /srv/backup")
+		l.Deploy("sentinel --async --backup /srv/backup")
 		l.Init("sentinel --lost-site")
 		for _, h := range l.Hosts {
 			Kill(h.Services()...)

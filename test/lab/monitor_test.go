@@ -10,7 +10,7 @@ import (
 // The deployment also has a --data-dir, from which the restarted host must load.
 func TestAdoptedMonitorSeesNoDataAndReplacesNoUser(t *testing.T) {
 	Run(t, func(l *Lab) {
-		l.Deploy("sentinel --no-tls --decline monitor-user --data-dir /srv/kvorum")
+		l.Deploy("sentinel --async --no-tls --decline monitor-user --data-dir /srv/kvorum")
 		own, server, sentinel := l.Services(Server)[0], l.Services(Server)[1], l.Services(Sentinel)[1]
 		own.Must("ACL", "SETUSER", "monitor", "on", ">mine", "~*", "+get")
 		l.change(nil, "--adopt monitor-user")

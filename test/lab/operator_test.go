@@ -26,6 +26,8 @@ func runEach(t *testing.T, variants []string, test func(l *Lab, variant string))
 	}
 }
 
+var asynchronous = []string{"cluster --async", "sentinel --async"}
+
 const threeHosts = " --hosts a.test,b.test,c.test"
 
 // description is a part of deployment.json.

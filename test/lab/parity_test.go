@@ -68,7 +68,7 @@ func TestSyncHarmsNoApplication(t *testing.T) {
 func compareModes(t *testing.T, r route, w workload, failovers int) {
 	var without *experiment
 	Run(t, func(l *Lab) {
-		without = runExperiment(l, r, w, failovers, "")
+		without = runExperiment(l, r, w, failovers, " --async")
 		if len(without.harms) > 0 {
 			l.Errorf("even without the setting: %v", without.harms)
 		}

@@ -17,7 +17,7 @@ func (h *Host) shiftClocks(by time.Duration) {
 
 func TestAWrongClockPreventsPlannedRestarts(t *testing.T) {
 	Run(t, func(l *Lab) {
-		l.Deploy("sentinel", "enable-debug-command yes")
+		l.Deploy("sentinel --async", "enable-debug-command yes")
 		a, b := l.Hosts[0], l.Hosts[1]
 		b.shiftClocks(5 * time.Second)
 		l.wantTool(0, `clock of b.test\S* is 5s ahead`, "status")
@@ -36,7 +36,7 @@ func TestAWrongClockPreventsPlannedRestarts(t *testing.T) {
 
 func TestAHostDoesNotStartWithAWrongClock(t *testing.T) {
 	Run(t, func(l *Lab) {
-		l.Deploy("sentinel", "enable-debug-command yes")
+		l.Deploy("sentinel --async", "enable-debug-command yes")
 		a, b, c := l.Hosts[0], l.Hosts[1], l.Hosts[2]
 		l.Must(c.Run("stop"))
 		a.shiftClocks(-time.Hour)

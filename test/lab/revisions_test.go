@@ -12,7 +12,7 @@ import (
 
 func TestStatusFollowsAChange(t *testing.T) {
 	need.Long(t)
-	runEach(t, []string{"cluster", "sentinel"}, func(l *Lab, args string) {
+	runEach(t, asynchronous, func(l *Lab, args string) {
 		l.Deploy(args + " --no-tls --maxmemory 1gb")
 		a, b, c := l.Hosts[0], l.Hosts[1], l.Hosts[2]
 		stale := l.T.TempDir()
@@ -38,7 +38,7 @@ func TestStatusFollowsAChange(t *testing.T) {
 
 func TestStatusShowsARemovedHostThatIsBack(t *testing.T) {
 	need.Long(t)
-	runEach(t, []string{"cluster", "sentinel"}, func(l *Lab, args string) {
+	runEach(t, asynchronous, func(l *Lab, args string) {
 		data := l.deployForChanges(args + " --no-tls")
 		gone, other := l.Hosts[0], l.Hosts[1]
 		PowerOff(gone)

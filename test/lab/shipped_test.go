@@ -13,7 +13,7 @@ import (
 // processes, and through backups.
 
 func TestShippedSentinels(t *testing.T) {
-	Run(t, func(l *Lab) { l.liveThrough("sentinel") })
+	Run(t, func(l *Lab) { l.liveThrough("sentinel --async") })
 }
 
 func TestShippedSynchronousCluster(t *testing.T) {

@@ -41,7 +41,7 @@ func TestHostsFollowASwitchover(t *testing.T) {
 func TestHostsAddASiteAndFollowItsPromotion(t *testing.T) {
 	need.Long(t)
 	Run(t, func(l *Lab) {
-		l.Deploy("cluster")
+		l.Deploy("cluster --async")
 		l.Init("cluster" + threeHosts + secondSite)
 		east, west := l.Hosts[:3], l.Hosts[3:]
 		east[0].expect(ProxyPort, "MSET a 1 b 2 c 3", "OK")
@@ -77,7 +77,7 @@ func TestHostsAddASiteAndFollowItsPromotion(t *testing.T) {
 func TestLostShardIsNotEmptiedWhileAStandbyHasIt(t *testing.T) {
 	need.Long(t)
 	Run(t, func(l *Lab) {
-		l.Init("cluster --no-tls" + threeHosts + secondSite)
+		l.Init("cluster --async --no-tls" + threeHosts + secondSite)
 		l.installInTurn()
 		hosts := l.Hosts
 		hosts[0].expect(ProxyPort, "MSET a 1 b 2 c 3", "OK")

@@ -37,11 +37,11 @@ const (
 const ms = time.Millisecond
 
 var deployments = []deployment{
-	{"sentinel", "sentinel", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 7500 * ms, 7500 * ms, 4500 * ms}},
+	{"sentinel", "sentinel --async", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 7500 * ms, 7500 * ms, 4500 * ms}},
 	{"sentinel-sync", "sentinel --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1200 * ms, 3500 * ms, 7500 * ms, 4500 * ms}},
-	{"witness", "sentinel --witness", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 7500 * ms, 7500 * ms, 4500 * ms}},
+	{"witness", "sentinel --witness --async", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 7500 * ms, 7500 * ms, 4500 * ms}},
 	{"witness-sync", "sentinel --witness --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1500 * ms, 3500 * ms, 7500 * ms, 4500 * ms}},
-	{"cluster", "cluster", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 8500 * ms, 8500 * ms, 4500 * ms}},
+	{"cluster", "cluster --async", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 8500 * ms, 8500 * ms, 4500 * ms}},
 	{"cluster-sync", "cluster --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1200 * ms, 3500 * ms, 3500 * ms, 4500 * ms}},
 
 	// These are under load (load_test.go). No cluster is: its bus alone would fill much of their narrow links.
@@ -136,7 +136,7 @@ const (
 	atMaster place = 1 << iota
 	atReplica
 	atSentinel
-	atWitness // its server, or without --sync its Sentinel
+	atWitness // its server, or with --async its Sentinel
 
 	servers  = atMaster | atReplica
 	anyHost  = servers | atWitness
@@ -177,7 +177,7 @@ type row struct {
 func (d deployment) isCluster() bool     { return strings.HasPrefix(d.args, "cluster") }
 func (d deployment) hasWitness() bool    { return strings.Contains(d.args, "--witness") }
 func (d deployment) isLoaded() bool      { return strings.HasPrefix(d.name, "loaded") }
-func (d deployment) isSynchronous() bool { return strings.Contains(d.args, "--sync") }
+func (d deployment) isSynchronous() bool { return !strings.Contains(d.args, "--async") }
 
 func (d deployment) rows(f fault) (rows []row) {
 	if d.isLoaded() && !f.is(underLoad) {

@@ -77,7 +77,7 @@ func TestNoReadShowsAWriteThatIsLost(t *testing.T) {
 
 // A master without the setting is one that misses all keys. The replies to its last writes are left out, so only reads can show the loss.
 func TestEachHistoryShowsAMissedKey(t *testing.T) {
-	forEachDoomedChange(t, []string{"sentinel"}, func(h *histories, _ doomedChange) {
+	forEachDoomedChange(t, []string{"sentinel --async"}, func(h *histories, _ doomedChange) {
 		for _, o := range h.objects {
 			if porcupine.CheckOperations(linear.Model(false), o.history) {
 				h.Errorf("the history of %s is linearizable", o.key(0))

@@ -14,7 +14,7 @@ import (
 
 const syncWitness = "sentinel --witness --sync"
 
-var witnessed = []string{"sentinel --witness", syncWitness}
+var witnessed = []string{"sentinel --witness --async", syncWitness}
 
 // changeUnderWrites runs kvorum init, and kvorum apply.
 func (l *Lab) changeUnderWrites(data *dataset, args string) {
@@ -101,7 +101,7 @@ func TestWitnessBecomesADataHost(t *testing.T) {
 func TestWitnessDeploymentTurnsSyncOn(t *testing.T) {
 	need.Long(t)
 	Run(t, func(l *Lab) {
-		data := l.deployForChanges("sentinel --witness")
+		data := l.deployForChanges("sentinel --async --witness")
 		l.changeUnderWrites(data, "--sync")
 		l.restartUnderWrites()
 		PowerOff(l.masterHost())

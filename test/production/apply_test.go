@@ -14,7 +14,7 @@ func TestApply(test *testing.T) {
 	t.empty("a b c")
 	t.copyIn("desk", *tarball, "kvorum.tar.gz")
 	t.run(`printf 'Host c\n ProxyJump b\n' >.ssh/config; chmod 600 .ssh/config
-		kvorum init cluster shop --hosts a,b,c --sync --maxmemory 100mb --data-dir /srv/data; cp -r shop stale`)
+		kvorum init cluster shop --hosts a,b,c --maxmemory 100mb --data-dir /srv/data; cp -r shop stale`)
 	t.refuses(applyAll, "Add --package")
 	t.Log(t.run("echo yes | kvorum apply shop --package kvorum.tar.gz"))
 	t.refuses(applyAll+" --package kvorum_*.deb", "the tarball")

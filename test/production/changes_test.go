@@ -133,16 +133,34 @@ func TestUpgradeFromTheReleaseAndBack(test *testing.T) {
 				t.installReleased(host)
 			}
 			initLine, _, _ := strings.Cut(t.blocks["Install"][0], applyAll)
+			initLine = strings.Replace(initLine, " --async", "", 1) // the release's default
+			if t.sync {
+				initLine = strings.Replace(initLine, "a,b,c", "a,b,c --sync", 1)
+			}
 			t.run(initLine + applyAll)
 			t.startApplications()
 			t.run("sudo dpkg -i kvorum_*.deb")
 			t.follow("Upgrade")
+			t.wantMode()
 			t.reboot("a")
 			t.run("kvorum init " + kind + " shop --adopt-defaults")
 			t.follow("Change settings")
+			t.wantMode()
 			t.rollBack("a b c")
 		})
 	}
+}
+
+// dpkg replaces the unmodified configuration of the standalone server, which then has only a snapshot to begin its AOF with.
+func TestPackagesServerKeepsItsDataThroughAnUpgradeAndBack(test *testing.T) {
+	t := newTrial(test)
+	t.installReleased("a")
+	t.run(`ssh a 'kvorum cli SET snapshot 1 && sudo dpkg -i kvorum_*.deb && kvorum cli SET meanwhile 2 && sudo systemctl restart kvorum'`)
+	t.run(`ssh a 'kvorum cli SET aof 3 && sudo systemctl kill -s KILL kvorum'`)
+	const hasAll = `ssh a kvorum cli MGET snapshot meanwhile aof | xargs | grep -x '1 2 3'`
+	t.eventually(hasAll)
+	t.run(`ssh a 'sudo dpkg -i released.deb && sudo systemctl restart kvorum'`)
+	t.eventually(hasAll)
 }
 
 // rollBack installs the released package as an upgrade would. The release knows all defaults, so none is declined first.

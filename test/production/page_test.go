@@ -137,12 +137,12 @@ func (t *trial) readPage(name string) {
 	must(t.T, err)
 	// The nodes are to spread their masters by themselves, but the test does not wait five minutes for it.
 	afterInit := "\nsed -i 's/^cluster-spread-delay 300/cluster-spread-delay 10/' shop/*/*.conf\n"
-	if t.sync {
-		afterInit = " --sync" + afterInit
+	if !t.sync {
+		afterInit = " --async" + afterInit
 	}
-	changes := []string{"a,b,c --sync\n", "a,b,c" + afterInit, "witness c --sync\n", "witness c" + afterInit, "kvorum apply shop", applyAll}
-	if !t.cluster {
-		changes = append(changes, "init cluster", "init sentinel")
+	changes := []string{"--hosts a,b,c\n", "--hosts a,b,c" + afterInit, "witness c\n", "witness c" + afterInit, "kvorum apply shop", applyAll}
+	if t.cluster {
+		changes = append(changes, "init sentinel", "init cluster")
 	}
 	t.blocks = map[string][]string{}
 	for section := range strings.SplitSeq(strings.NewReplacer(changes...).Replace(string(page)), "\n## ") {
@@ -176,6 +176,22 @@ func (t *trial) audit(mayLose bool) {
 			t.Fatalf("%s: %v", w.name, lost)
 		}
 	}
+}
+
+// wantMode checks that the servers of a, b and c are synchronous or not, and as many as that takes.
+func (t *trial) wantMode() {
+	t.Helper()
+	servers, syncReplicas := 1, 0
+	if t.sync {
+		syncReplicas = 1
+	}
+	if t.cluster {
+		servers = 2 + syncReplicas
+	}
+	t.run(fmt.Sprintf(`for host in a b c; do
+			ssh $host "systemctl list-units --no-legend --state=active 'kvorum@*'" | wc -l | grep -x %d
+			kvorum cli -h $host -p 6379 CONFIG GET min-sync-replicas | grep -x %d
+		done`, servers, syncReplicas))
 }
 
 func (t *trial) startApplications() {
@@ -234,6 +250,7 @@ func TestPage(t *testing.T) {
 func (t *trial) followPage() {
 	t.empty("a b")
 	t.follow("Install")
+	t.wantMode()
 	t.startApplications()
 	t.follow("Connect applications")
 	t.useAppProxy()
@@ -349,11 +366,12 @@ func TestAccidents(test *testing.T) {
 	t.power("replace", "c")
 	t.run("mv shop lost; kvorum init sentinel shop --hosts a,b,c")
 	t.refuses("scp -r shop/c c:; ssh c sudo kvorum host install c", "A lost directory")
-	t.run(`cp lost/deployment.json shop # the ID and the passwords
+	t.run(`{ ssh a sudo cat /etc/kvorum/host.json | sed '$s/}/,/'; sed -n '/"passwords"/,/}/{s/},/}/;p}' lost/deployment.json; echo '}'; } >shop/deployment.json
 		ssh a sudo cat /etc/kvorum/host-ca.crt >>shop/ca.crt
 		for host in a b; do ssh $host sudo tee /etc/kvorum/host-ca.crt <shop/ca.crt; done`)
 	t.follow("Renew the certificates")
 	t.follow("Change settings")
+	t.wantMode()
 	t.run(`for host in a b c; do if kvorum cli -h $host -p 6379 ACL LOG | grep .; then exit 1; fi; done`)
 }
 
@@ -361,7 +379,7 @@ func TestAccidents(test *testing.T) {
 func TestZones(test *testing.T) {
 	t := newTrial(test)
 	t.power("replace", "d")
-	t.run(`kvorum init cluster shop --hosts a,b,c,d --zones x,x,y,z
+	t.run(`kvorum init cluster shop --async --hosts a,b,c,d --zones x,x,y,z
 		for host in a b c d; do scp -r shop/$host $host:; ssh $host sudo kvorum host install $host; done
 		kvorum status a:6379 | grep 'any zone: yes'`)
 	t.power("kill", "a", "b")

@@ -1,8 +1,8 @@
 # For the pages on client libraries. The servers have the files of kvorum init, and so its users and certificates. One data server is
-# enough for each kind of deployment.
+# enough for each kind of deployment, if that is asynchronous.
 deploy() {
 	rm -rf shop /var/lib/kvorum/shop-*
-	kvorum init "$1" shop --hosts 10.0.0.1,10.0.0.2,10.0.0.5 >/run/output
+	kvorum init "$1" shop --async --hosts 10.0.0.1,10.0.0.2,10.0.0.5 >/run/output
 	cp shop/10.0.0.1/* /etc/kvorum
 	mkdir /var/lib/kvorum/shop-{6379,sentinel}
 	kvorum server /etc/kvorum/shop-6379.conf --min-replicas-to-write 0
