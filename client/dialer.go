@@ -91,6 +91,9 @@ func (d Dialer) Greet(call Sender) error {
 		if refused && d.Auth == AuthOptional && NeedsNoPassword(reply.Text) {
 			err = nil
 		}
+		if IsReply(err, "WRONGPASS", "ERR invalid password") && d.Name != "" {
+			_, _ = call(SetName(d.Name)...) // though refused, it tells the server that the login was not an application's
+		}
 		if err != nil {
 			return err
 		}

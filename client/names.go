@@ -11,6 +11,12 @@ const (
 	UpName        = "kvorum-up"
 )
 
+// HealthName is the name of a connection of kvorum health on which its user may lack a permission.
+const HealthName = "kvorum-health"
+
+// PasswordCheckName is the name of the connections on which a proxy checks the passwords of its clients.
+const PasswordCheckName = "kvorum-proxy-auth"
+
 // BackupName is the name of the connections on which kvorum backup run reads replication streams. A server remembers having had one.
 const BackupName = "kvorum-backup"
 

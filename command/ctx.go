@@ -5,6 +5,7 @@ import (
 
 	"kvorum/acl"
 	"kvorum/base/num"
+	"kvorum/base/refusal"
 	"kvorum/base/rng"
 	"kvorum/data/ds/listpack"
 	"kvorum/data/keyspace"
@@ -70,6 +71,7 @@ type Ctx struct {
 	// Users are the users of the server. Permissions describes requests for their rules.
 	Users       *acl.Users
 	Permissions Permissions
+	Refusals    *refusal.Recent
 	// Tracking holds the clients that cache keys; Actor is what it knows about this goroutine.
 	Tracking *tracking.Registry
 	Actor    *tracking.Actor

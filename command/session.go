@@ -111,6 +111,7 @@ type Session struct {
 	Proto       uint8        // 2 or 3
 	Misdirected Misdirection // the frontend clears it
 	HotSpot     HotSpot
+	Tool        bool // HELLO has had the name of a tool, even if it was refused: see package refusal
 	Flags       SessionFlags
 	Ran         Flags    // flags of all commands that have run since the frontend began to serve the client's newest input
 	ReadKeys    []uint64 // hashes of the keys of those reads among them that wait only for these keys, and add no ReadOnly to Ran

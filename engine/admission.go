@@ -41,7 +41,7 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 		s.Flags |= command.Postponed | command.Paced
 	case v == rejectRedirect && spec.Mode == command.Transaction:
 		ad.abort(s, ad.redirect)
-		ad.reply(spec, ad.redirect)
+		ad.reply(s, spec, ad.redirect)
 	default:
 		ad.refuse(s, spec, ad.errorOf(v, spec))
 	}

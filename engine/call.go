@@ -284,6 +284,9 @@ func (w *Worker) account(s *command.Session, spec *command.Spec, args [][]byte, 
 		return
 	}
 	w.count(spec, spent, failed)
+	if failed {
+		w.admission.noteRefusal(s, spec, w.totals.LastError())
+	}
 	if spent >= w.reporter.from || len(w.out.B) >= w.reporter.replyFrom {
 		w.reporter.report(s, spec, args, spent)
 	}

@@ -28,6 +28,7 @@ import (
 
 	"kvorum/acl"
 	"kvorum/base/clock"
+	"kvorum/base/refusal"
 	"kvorum/command"
 	"kvorum/data/keyspace"
 	"kvorum/data/load"
@@ -140,6 +141,8 @@ type Engine struct {
 	// Functions are the compiled libraries of functions. Only an exclusive caller may use them.
 	Functions *script.Functions
 	Users     *acl.Users
+	// Refusals are the newest errors that show a misconfigured application.
+	Refusals refusal.Recent
 	// Tracking is the clients that cache.
 	Tracking        *tracking.Registry
 	dialect         atomic.Uint32 // see SetDialect
@@ -275,6 +278,7 @@ func (e *Engine) Totals() (sum tally.Totals) {
 // ResetTotals zeroes the counts, as CONFIG RESETSTAT does. The caller is exclusive.
 func (e *Engine) ResetTotals() {
 	e.Register.Reset()
+	e.Refusals.Reset()
 	e.ResetExceeded()
 	e.forgetSlots(func(int) bool { return true })
 }

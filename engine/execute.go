@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 
+	"kvorum/base/refusal"
 	"kvorum/command"
 	"kvorum/data/keyspace"
 )
@@ -123,17 +124,31 @@ func (ad *admission) refuse(s *command.Session, spec *command.Spec, text string)
 			text = ad.abort(s, text)
 		}
 	}
-	ad.reply(spec, text)
+	ad.reply(s, spec, text)
 }
 
 // reply replies and counts the error of a command that is not executed.
-func (ad *admission) reply(spec *command.Spec, text string) {
+func (ad *admission) reply(s *command.Session, spec *command.Spec, text string) {
 	if spec != nil {
 		ad.totals.PerCommand[spec.ID].Rejected++
 	}
 	ad.out.Err(text)
 	ad.totals.Errors++
 	ad.totals.CountError(text)
+	ad.noteRefusal(s, spec, text)
+}
+
+// noteRefusal remembers an error reply if it shows a misconfigured application. Without a spec, only the errors of EXEC can.
+func (ad *admission) noteRefusal(s *command.Session, spec *command.Spec, text string) {
+	name := "exec"
+	if spec != nil {
+		name = spec.FullName()
+	}
+	code, ok := refusal.Of(text, name)
+	isApplication := s.Peer != nil && s.User != nil && !s.Tool && !refusal.IsTool(s.Name)
+	if ok && isApplication {
+		ad.e.Refusals.Add(refusal.Refusal{Code: code, Client: s.ID, AtMs: ad.ctx.Now, Command: name, User: s.User.Name(), Address: s.Peer.RemoteAddr()})
+	}
 }
 
 // The words that a request and a header line of HTTP begin with.

@@ -287,7 +287,7 @@ func (r *routing) sendAway(s *command.Session, spec *command.Spec, text string) 
 	if r.View != nil && r.View.Fenced { // ioredis knows only the active site, and returns to its seeds when it has lost all those nodes
 		s.Flags |= command.CloseAfterReply
 	}
-	r.admission.reply(spec, text)
+	r.admission.reply(s, spec, text)
 }
 
 // forgetAsking ends what ASKING said: it is about the next command, or the next transaction.

@@ -208,7 +208,7 @@ func (sc *scripting) Call(args [][]byte, proto uint8) (reply []byte) {
 		}
 	}
 	if text != "" {
-		w.admission.reply(spec, text)
+		w.admission.reply(s, spec, text)
 		if w.relays && spec == nil {
 			w.master.unknownInScript(args, w.out.B[start:])
 		}

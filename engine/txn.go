@@ -263,7 +263,7 @@ func (tx *transaction) runCommands(s *command.Session, txn *command.Txn) {
 func (tx *transaction) runCommand(s *command.Session, q *command.Queued, keys []keyspace.Key) (late command.Task) {
 	tx.w.out.Proto = s.Proto
 	if text := tx.rulesChanged(s, q, keys); text != "" {
-		tx.w.admission.reply(nil, text)
+		tx.w.admission.reply(s, nil, text)
 		return nil
 	}
 	start := len(tx.w.out.B)

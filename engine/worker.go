@@ -105,6 +105,7 @@ func (w *Worker) init() {
 	w.totals.Init(len(e.Table.Specs()))
 	e.Register.Add(&w.totals)
 	w.ctx = command.Ctx{W: &w.out.Writer, KS: e.KS, Host: e.hooks.Host, World: e, Bus: &e.Bus, Users: e.Users, Rng: &w.rng, St: &w.totals.Stats, OnEvent: e.hooks.OnEvent}
+	w.ctx.Refusals = &e.Refusals
 	w.out.Writer = resp.Writer{InPieces: true, Whole: replyWhole, Large: w.ctx.CheckSoon}
 	if w.ctx.OnEvent == nil {
 		w.ctx.OnEvent = w.events.publish

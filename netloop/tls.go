@@ -3,8 +3,10 @@ package netloop
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"io"
 	"net"
+	"syscall"
 	"time"
 )
 
@@ -35,6 +37,12 @@ type TLS struct {
 	// The connection is closed, and the handler never hears of it.
 	Failed func(err error, remote, local string)
 }
+
+// NoHelloError is the error of a handshake whose client has closed the connection without a ClientHello, as a TCP health check does.
+type NoHelloError struct{ error }
+
+// Unwrap returns the error of the socket.
+func (e NoHelloError) Unwrap() error { return e.error }
 
 // PeerCertificate returns the certificate of the other side, nil if it has shown none that was verified.
 func (c *Conn) PeerCertificate() *x509.Certificate {
@@ -89,6 +97,10 @@ func (s *Server) handshake(in incoming, waiting net.Conn, turn *turn, o *TLS) {
 		err = conn.Handshake()
 	}
 	turn.yield()
+	hungUp := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	if hungUp && conn.ConnectionState().Version == 0 {
+		err = NoHelloError{err}
+	}
 	remote, local := "", ""
 	if err == nil {
 		err = in.encrypted(conn, waiting)

@@ -52,7 +52,7 @@ func (j *job) cancelIfAbandoned() {
 func (j *job) dropAside(rest []*again) {
 	for i, a := range rest {
 		partly := i == 0 && j.executed || !a.rule.reads && a.PartlyExecuted()
-		j.Finish(a.Entry, abandonedReply(partly))
+		j.FinishOwn(a.Entry, abandonedReply(partly))
 	}
 	j.End()
 }

@@ -122,6 +122,9 @@ func (s *session) lacksPermission(r *rule, args [][]byte) bool {
 	} else if why != acl.Allowed {
 		s.refuse(r, "-NOPERM "+why.Text(s.userName, r.spec.FullName()))
 	}
+	if why != acl.Allowed {
+		s.countDenied(why)
+	}
 	return why != acl.Allowed
 }
 
@@ -150,6 +153,9 @@ func (s *session) revoked(c queued) string {
 		return ""
 	}
 	why, _ := s.checkPermissions(s.user.Limits(), c.rule, c.args)
+	if why != acl.Allowed {
+		s.countDenied(why)
+	}
 	return why.ErrAtExec()
 }
 

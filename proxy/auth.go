@@ -63,10 +63,10 @@ func (j *job) tryAnonymous() {
 	case l != nil:
 		j.authenticated, j.kind.Login = true, l
 	case string(problem[:min(len(problem), len("-NOAUTH"))]) != "-NOAUTH" && !j.canceled: // no server has answered: the client may try again
-		j.Answer(problem)
+		j.answer(problem)
 		j.End()
 	}
-	j.anonymous = false
+	j.anonymous, j.serverCodes = false, nil // the server has refused the proxy's question, and not the client's request
 	j.review()
 }
 
@@ -88,8 +88,10 @@ func (j *job) auth(_ *rule, args [][]byte) []byte {
 func (j *job) logIn(who backend.Credentials) (refusal []byte) {
 	l, name := j.loopPool.layout, who.Name()
 	o := &l.options.Clients
+	j.claimedUser = name
 	switch {
 	case !l.mayHaveUser(name), l.users != nil && l.users.Login([]byte(name), []byte(who.Password)) == nil:
+		j.countDenied(acl.DeniedLogin)
 		return wire.Line("-WRONGPASS invalid username-password pair or user is disabled.")
 	case l.users != nil, o.ServerUsers:
 	case o.Password == "":
@@ -99,11 +101,13 @@ func (j *job) logIn(who backend.Credentials) (refusal []byte) {
 	case subtle.ConstantTimeCompare([]byte(who.Password), []byte(o.Password)) != 1:
 		j.authenticated = false
 		j.review()
+		j.countDenied(acl.DeniedLogin)
 		return wire.Line("-ERR invalid password")
 	}
 	if o.ServerUsers {
 		accepted, problem := j.checkAtServer(who)
 		if accepted == nil {
+			j.noteServerLogin(problem)
 			return problem
 		}
 		if j.loopPool.layout.setup != l.setup { // a reload has come meanwhile, and the user may be gone
@@ -113,7 +117,20 @@ func (j *job) logIn(who backend.Credentials) (refusal []byte) {
 	}
 	j.authenticated, j.anonymous = true, false
 	j.become(name)
+	j.forgive()
 	return nil
+}
+
+// noteServerLogin is told why a server has not let the client in. Only the proxy knows the client, so it reports a wrong password.
+func (j *job) noteServerLogin(problem []byte) {
+	if !wire.IsWrongPassword(problem) {
+		return
+	}
+	j.loopPool.pool.errors.change(func(c *ErrorCounts) { c.LoginsDeniedByServers++ })
+	if !j.isOwnError(problem) { // else it is reported when it is sent
+		head, code := errorHead(problem)
+		j.reportError(head, code, j.serving, 1)
+	}
 }
 
 // loginsMax is how many credentials a loopPool remembers.
@@ -165,8 +182,18 @@ func (j *job) runAs(kind backend.Kind, e *subrequest) []byte {
 
 // askForRight returns an error reply if the servers would not let the client's user send a request, else nil.
 func (j *job) askForRight(r *rule, args [][]byte) []byte {
+	refusal, why := j.checkRight(r, args)
+	if refusal != nil {
+		j.countDenied(why)
+		j.serverCodes = nil // a server's NOPERM was for the proxy's question
+	}
+	return refusal
+}
+
+// checkRight does what askForRight does, for a request that the proxy does not deny itself.
+func (j *job) checkRight(r *rule, args [][]byte) (refusal []byte, why acl.Reason) {
 	if j.kind.Login == nil {
-		return nil
+		return nil, acl.Allowed
 	}
 	if int(r.id) >= len(j.loop.proxy.rules) { // servers do not know PROXY, which tells as much as the slow log
 		args = wire.Words("SLOWLOG", "GET")
@@ -174,11 +201,13 @@ func (j *job) askForRight(r *rule, args [][]byte) []byte {
 	question := append(wire.Words("ACL", "DRYRUN", j.userName), args...)
 	switch reply := j.runAs(backend.Kind{Proto: 2}, newSubrequest(j.anyLiveKey(), true, question...)); {
 	case reply[0] == '+':
-		return nil
+		return nil, acl.Allowed
 	case wire.IsError(reply):
-		return wire.Line("-NOPERM the proxy cannot ask the servers for the user's permissions with ACL DRYRUN: " + string(wire.ErrorText(reply)))
+		return wire.Line("-NOPERM the proxy cannot ask the servers for the user's permissions with ACL DRYRUN: " + string(wire.ErrorText(reply))), acl.DeniedCommand
+	case deniesChannel(reply):
+		return wire.Line("-NOPERM " + string(wire.Text(reply))), acl.DeniedChannel
 	default:
-		return wire.Line("-NOPERM " + string(wire.Text(reply)))
+		return wire.Line("-NOPERM " + string(wire.Text(reply))), acl.DeniedCommand
 	}
 }
 

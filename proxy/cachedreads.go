@@ -65,7 +65,7 @@ func (s *session) useCache(r *rule, in []byte, from, to int) verdict {
 	cc, read := s.cacheState(), cache.Read{Args: args, Command: r.id, Number: s.requests, Kind: &s.kind, User: s.userName}
 	switch outcome := cc.Lookup(&read); {
 	case outcome == cache.Hit:
-		s.Answer(read.Reply)
+		s.Relay(read.Reply)
 	case outcome == cache.Wait:
 		return deferred
 	case outcome == cache.Behind:

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"strconv"
 
+	"kvorum/acl"
 	"kvorum/base/ascii"
 	"kvorum/base/num"
+	"kvorum/base/refusal"
 	"kvorum/command"
 	"kvorum/command/conncmd"
 	"kvorum/proxy/backend"
@@ -99,7 +101,8 @@ func (j *job) mayBeDenied(r *rule, args [][]byte) bool {
 	if j.loop.proxy.node != nil {
 		return j.deniedAtNode(r, args)
 	}
-	return j.askForRight(r, args) != nil
+	_, why := j.checkRight(r, args)
+	return why != acl.Allowed
 }
 
 // inPlainWords returns the error of a cluster node with one database as a server with one database words it, and adds the way out.
@@ -134,9 +137,13 @@ func (j *job) hello(_ *rule, args [][]byte) []byte {
 	if problem != "" {
 		return wire.Line(problem)
 	}
+	if refusal.IsTool(string(o.Name)) {
+		j.tool = true
+		j.forgive()
+	}
 	if o.Login {
-		if refusal := j.logIn(backend.Credentials{User: string(o.User), Password: string(o.Password)}); refusal != nil {
-			return refusal
+		if denied := j.logIn(backend.Credentials{User: string(o.User), Password: string(o.Password)}); denied != nil {
+			return denied
 		}
 	} else if !j.authenticated && j.anonymous {
 		j.tryAnonymous()

@@ -19,8 +19,10 @@ func (s *session) serveRequest(in []byte, from, to int) bool {
 	args := s.loop.request.Args
 	r := s.loopPool.ruleOf(args)
 	if r == nil {
+		s.serving = noCommand
 		return s.serveUnknown(args)
 	}
+	s.serving = r.id
 	if s.atReplica && !r.reads && !s.alone() { // a write must not overtake a read that is on its way to a replica
 		return false
 	}

@@ -23,7 +23,7 @@
 //	pools             proxy, options, pool, looppool, layout, reload, eject*, migration, codis*
 //	clients           auth*, policy, quota, outputbuffer, proxyprotocol, drain, handover
 //	commands          blocking*, transaction, publish, subscribe*, tracking, cachedreads, script*, waitreplicas, scan, info ...
-//	monitoring        metrics, twemproxystats, latency, slowlog, hotkeys, bigkeys, proxycommand
+//	monitoring        metrics, errorstats, twemproxystats, latency, slowlog, hotkeys, bigkeys, proxycommand
 //	inside of a node  node, nodefastpath: the same proxy on the event loops of a cluster node, behind cluster-plain-port
 //
 // Who may call what: New, Listen and Start one after the other; Reload, Report and Close at any time afterwards. Everything else runs

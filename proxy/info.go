@@ -18,8 +18,9 @@ import (
 	"kvorum/proxy/wire"
 )
 
-// INFO describes the pool as one server. Amounts are the sums of all masters, what concerns the connection is the proxy's own, and the
-// rest is what the first master says. A master that is away is left out: programs ask INFO whether they may begin.
+// INFO describes the pool as one server. Amounts are the sums of all masters, with the proxy's own errors (errorstats.go).
+// What concerns the connection is the proxy's own, and the rest is what the first master says.
+// A master that is away is left out: programs ask INFO whether they may begin.
 
 // section is a section of INFO.
 type section struct {
@@ -135,6 +136,7 @@ func (j *job) info(r *rule, args [][]byte) []byte {
 			maps.Copy(s.values, own.values)                                                                                  // a field that the servers do not have stays out
 		}
 	}
+	all = addInfo(all, j.loopPool.errorInfo(asksFor))
 	if s := sectionOf(all, "Latencystats"); s != nil { // percentiles of several servers cannot be added
 		*s = *j.latencySection()
 	}
@@ -248,6 +250,7 @@ func (b *loopPool) proxySection(c *census) *section {
 	s.set("proxy_connected_clients", strconv.Itoa(c.clients))
 	s.set("abandoned_requests", strconv.FormatInt(b.pool.abandoned.Load(), 10))
 	s.set("stalled_connections", strconv.Itoa(c.stalled))
+	b.pool.addErrorFields(s)
 	if usage := b.loop.proxy.usage; usage != nil {
 		user, system, resident := usage()
 		s.set("proxy_used_cpu_user", fmt.Sprintf("%.6f", user.Seconds()))

@@ -35,6 +35,9 @@ type job struct {
 	loss    []byte        // the newest error that stands for a lost reply to a write
 	pushes  []byte        // messages that the client gets behind the reply
 
+	serverCodes []string // codes of the errors that servers have sent: see errorstats.go
+	claimedUser string   // the user of a login, for the log
+
 	begun    int64 // when the job began
 	held     int64 // nanoseconds for which the request has been held: see abandoned.go
 	executed bool  // a server has executed a write that belongs to the request, or may have
@@ -74,7 +77,7 @@ func (s *session) beginRequest(r *rule, args [][]byte, steps func(j *job, r *rul
 		if r.confirms && !wire.IsError(reply) {
 			j.pushes = append(reply, j.pushes...)
 		} else {
-			s.Answer(reply)
+			j.answer(reply)
 		}
 		if j.final {
 			s.End()

@@ -55,7 +55,7 @@ func (j *job) keys(_ *rule, args [][]byte) []byte {
 		case replaced: // the file may have keys of a reply that does not count
 			again = true
 		default:
-			j.Answer(reply)
+			j.answer(reply)
 			reply = nil
 			j.sendKeys(f)
 		}
@@ -117,7 +117,7 @@ func (j *job) sendKeys(f *keyFile) {
 				j.conn.Close()
 				return
 			}
-			j.Answer(piece[:n])
+			j.Relay(piece[:n])
 			at, pause = at+int64(n), keysPauseMin
 		}
 		j.await(j.loop.now()+int64(pause), func() bool { return false })

@@ -44,7 +44,7 @@ type loop struct {
 
 func newLoop(p *Proxy, l *netloop.Loop) *loop {
 	lp := &loop{
-		proxy: p, net: l, timers: timer.NewQueue(l), calls: order.Calls{HeldMax: int(p.outputMax)},
+		proxy: p, net: l, timers: timer.NewQueue(l), calls: order.Calls{HeldMax: int(p.outputMax), OwnError: ownError},
 		limits: resp.DefaultLimits(), strangers: resp.DefaultLimits(),
 	}
 	lp.backends = backend.Loop{

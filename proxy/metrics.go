@@ -19,6 +19,7 @@ type PoolStats struct {
 	ForwardErrors                 int64 // requests that could not be sent to a server
 	Abandoned                     int64 // held requests that were dropped because their clients had disconnected
 	Ejects                        int64
+	Errors                        ErrorCounts
 	ShardsWithoutMaster           int
 	Servers                       []*ServerStats             // the servers that the pool has now, by address in ascending order
 	Latency                       map[string]*hist.Histogram // microseconds until the reply, by command
@@ -53,6 +54,7 @@ func (pool *Pool) sharedStats() *PoolStats {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	f := &PoolStats{Name: pool.name, Ejects: pool.ejects, Abandoned: pool.abandoned.Load(), Latency: map[string]*hist.Histogram{}}
+	f.Errors = pool.errors.read()
 	if pool.setup.options.Cache != nil {
 		f.Cache = &cache.Stats{}
 	}

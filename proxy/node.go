@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/base/refusal"
 	"kvorum/client/topology"
 	"kvorum/command"
 	"kvorum/netloop"
@@ -42,6 +43,8 @@ type NodeOptions struct {
 	Script func(name []byte) []byte
 	// Locate returns where the Node reaches the node that a redirection names by its address for clients. Any event loop calls it.
 	Locate func(address string) string
+	// Refusals are the node's, to which the Node adds its own.
+	Refusals *refusal.Recent
 }
 
 // NodeSettings are the settings of the server that a Node follows.
@@ -66,9 +69,15 @@ func NewNode(o NodeOptions) *Node {
 	p := newProxy(o.Log, o.Commands, o.OutputMax/int64(len(o.Net.Loops())))
 	p.useLoops(o.Net)
 	n := &Node{handler: handler{p}, pool: newPool(p, nodeSetup(&NodeSettings{})), loops: make([]nodeLoop, len(p.loops)), script: o.Script, locate: o.Locate}
-	p.node = n
+	p.node, n.pool.errors.recent = n, o.Refusals
 	return n
 }
+
+// Errors returns the errors that the Node has replied itself. Any goroutine.
+func (n *Node) Errors() ErrorCounts { return n.pool.errors.read() }
+
+// ResetErrors zeroes what Errors returns. Any goroutine.
+func (n *Node) ResetErrors() { n.pool.errors.reset() }
 
 func nodeSetup(set *NodeSettings) *setup {
 	o := &PoolOptions{

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/acl"
 	"kvorum/command"
 	"kvorum/proxy/timer"
 	"kvorum/proxy/wire"
@@ -99,6 +100,7 @@ type throttle struct {
 func (s *session) withinPolicy(p *policy, r *rule, args [][]byte) verdict {
 	name, now := r.spec.FullName(), s.loop.now()
 	if p.denied[name] {
+		s.countDenied(acl.DeniedCommand)
 		s.refuse(r, "-NOPERM this pool of the proxy does not allow the '"+name+"' command")
 		return dealtWith
 	}

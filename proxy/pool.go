@@ -3,6 +3,7 @@ package proxy
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -41,6 +42,7 @@ type Pool struct {
 	refused     commandCounts                // requests that the old servers execute and a cluster would refuse
 	splitTags   commandCounts                // see noteSplitTag; since the last reload
 
+	errors      *errorStats
 	scripts     scriptTexts
 	audience    audience
 	slowlog     slowlog
@@ -123,6 +125,7 @@ func prepare(given *PoolOptions, commands *command.Table) (s *setup, err error) 
 // newPool returns a pool that neither listens nor follows its masters yet.
 func newPool(p *Proxy, s *setup) *Pool {
 	pool := &Pool{proxy: p, name: s.options.Name, given: s, setup: s, entryAwaited: s.options.Move != nil, online: make(chan struct{})}
+	pool.errors = newErrorStats()
 	if s.options.Kind == Codis {
 		pool.slots = offlineSlots()
 	}
@@ -146,15 +149,26 @@ func (pool *Pool) listen(o *PoolOptions) (*netloop.Listener, error) {
 		if pool.certificates.CompareAndSwap(nil, o.Clients.TLS) {
 			pool.wantsHeader.Store(o.Clients.ProxyProtocol)
 		}
-		listen.TLS = &netloop.TLS{Config: pool.certificates.Load, Timeout: handshakeMax, Preface: pool.readPreface, Failed: func(err error, remote, _ string) {
-			pool.proxy.log.Verbosef("Pool %s: TLS handshake with client %s failed: %v", pool.name, remote, err)
-		}}
+		listen.TLS = &netloop.TLS{Config: pool.certificates.Load, Timeout: handshakeMax, Preface: pool.readPreface, Failed: pool.handshakeFailed}
 	}
 	ln, err := pool.proxy.net.ListenWith(listen)
 	if err != nil {
 		return nil, fmt.Errorf("pool %s: %w", pool.name, err)
 	}
 	return ln, nil
+}
+
+// handshakeFailed is netloop.TLS.Failed. It warns now and then, but not of the health checks of load balancers, which only connect.
+func (pool *Pool) handshakeFailed(err error, remote, _ string) {
+	log, count := pool.proxy.log, 0
+	if !errors.As(err, new(netloop.NoHelloError)) {
+		count = pool.errors.countToLog(errorKind{code: "TLS"}, 1, pool.proxy.net.Mono())
+	}
+	if count == 0 {
+		log.Verbosef("Pool %s: TLS handshake with client %s failed: %v", pool.name, remote, err)
+		return
+	}
+	log.Warningf("Pool %s: TLS handshake with client %s failed: %v %s", pool.name, remote, err, soFar(count))
 }
 
 // address returns where the pool listens.

@@ -44,7 +44,10 @@ func (j *job) sendAgain() {
 		j.since = max(j.since, a.Since())
 		reply, since := forClient(bytes.Clone(a.Reply()), j.loopPool.layout.settings), a.Since()
 		j.noteMissingScript(a, reply)
-		j.executed = false
+		j.executed, j.serverCodes = false, nil
+		if backend.RefusalOf(a.Reply(), j.loopPool.layout.settings) != backend.NotRefused {
+			j.ServerError(a.Reply())
+		}
 		if isOutage(a.Reply(), j.loopPool.layout.settings) {
 			j.held = max(j.held, j.begun-since)
 		}
@@ -62,7 +65,11 @@ func (j *job) sendAgain() {
 		}
 		j.record(a.rule, a.args, since)
 		j.closeIfLost(reply)
-		j.Finish(a.Entry, reply)
+		if j.isOwnError(reply) {
+			j.FinishOwn(a.Entry, reply)
+		} else {
+			j.Finish(a.Entry, reply)
+		}
 	}
 }
 

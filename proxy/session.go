@@ -39,7 +39,9 @@ type session struct {
 	evals         bool   // the client has sent EVAL
 	evalsRO       bool   // the client has sent EVAL_RO
 	header        bool   // the header of the PROXY protocol is still to come
+	tool          bool   // HELLO has had the name of a tool, even if it was refused: see package refusal
 	last          uint16 // rule.id of the newest command
+	serving       uint16 // rule.id of the request that is being served, or noCommand
 	replies       replyMode
 
 	requests uint64          // how many requests the client has sent, which is the number of the one that is being served
@@ -87,6 +89,7 @@ func newSession(b *loopPool, c *netloop.Conn) *session {
 	lp := b.loop
 	s := &session{loop: lp, loopPool: b, layout: b.layout, conn: c, kind: backend.Kind{Proto: 2}, header: b.layout.options.Clients.ProxyProtocol}
 	s.identity = identity{id: lp.proxy.clientIDs.Add(1), created: lp.net.Now, seen: lp.net.Now}
+	s.serving = noCommand
 	s.Init(&lp.calls, c, s)
 	c.ServeAll() // a server executes what a client has sent, also if the client closes without reading
 	lp.proxy.clients.Store(s.id, s)
@@ -192,6 +195,7 @@ func (s *session) serveRequests(in []byte) (consumed, need int) {
 		case s.conn.Full():
 			return consumed, netloop.Later
 		case in[consumed] != '*' && s.layout.options.Dialect.InlineError != "":
+			s.serving = noCommand
 			s.refuseBad(nil, s.layout.options.Dialect.InlineError)
 			return len(in), 0
 		}
@@ -202,6 +206,7 @@ func (s *session) serveRequests(in []byte) (consumed, need int) {
 		n, ok, wanted, err := s.parser.Next(in[consumed:], &lp.request, limits)
 		if err != nil {
 			s.loopPool.counts.ClientErrors++
+			s.serving = noCommand
 			s.Answer(wire.Error(err.Text))
 			s.End()
 			return len(in), 0

@@ -195,6 +195,7 @@ func (j *job) readyConn(p *backend.Backend, kind backend.Kind, own bool) (k *bac
 		return k, nil, backend.NotRefused
 	case k.RefusesKind():
 		problem, why = k.Refusal, backend.NotRefused
+		j.ServerError(problem)
 	case k.Broken():
 		problem, why = k.Ending, backend.Unable
 	default:
@@ -212,7 +213,7 @@ var askingRequest = resp.AppendCommandStrings(nil, "ASKING")
 
 // send sends the requests of a subrequest through a connection.
 func (j *job) send(k *backend.Conn, e *subrequest) *order.Question {
-	q, count := &order.Question{Asker: j, Grown: e.grown}, e.extra+e.count
+	q, count := &order.Question{Asker: j, Grown: e.grown, Errors: j}, e.extra+e.count
 	if k.Kind.Use == backend.Private && !e.reads && !e.noWait { // blocking commands have their own rule
 		k.ProbeIfSilent()
 	}

@@ -275,6 +275,12 @@ func (r *report) commandStats() {
 func (r *report) errorStats() {
 	var codes map[string]uint64
 	r.exclusive(func() { codes = r.s.eng.ErrorCodes() })
+	if codes == nil { // INFO is refused
+		return
+	}
+	for code, count := range r.s.plain.errors().ByCode {
+		codes[code] += count
+	}
 	names := make([]string, 0, len(codes))
 	for name := range codes {
 		names = append(names, name)

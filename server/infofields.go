@@ -9,6 +9,7 @@ import (
 	"kvorum/acl"
 	"kvorum/base/clock"
 	"kvorum/base/num"
+	"kvorum/base/refusal"
 	"kvorum/persist"
 	"kvorum/process"
 
@@ -322,7 +323,7 @@ var statsFields = []field{
 	{"tracking_total_items", func(r *report) any { return r.s.eng.Tracking.Counts().Items }},
 	{"tracking_total_prefixes", func(r *report) any { return r.s.eng.Tracking.Counts().Prefixes }},
 	{"unexpected_error_replies", func(r *report) any { return r.counts().UnexpectedReplies }},
-	{"total_error_replies", func(r *report) any { return r.counts().Errors }},
+	{"total_error_replies", func(r *report) any { return r.counts().Errors + r.s.plain.errors().Total() }},
 	constant("dump_payload_sanitizations", 0),
 	{"total_reads_processed", func(r *report) any { return r.sums().Reads }},
 	{"total_writes_processed", func(r *report) any { return r.sums().Writes }},
@@ -336,9 +337,9 @@ var statsFields = []field{
 	{"instantaneous_eventloop_cycles_per_sec", func(r *report) any { return r.s.stats.turns.get() }},
 	{"instantaneous_eventloop_duration_usec", func(r *report) any { return r.s.stats.usPerTurn() }},
 	{"acl_access_denied_auth", func(r *report) any { return r.s.eng.Users.Log.Count(acl.DeniedLogin) }},
-	{"acl_access_denied_cmd", func(r *report) any { return r.s.eng.Users.Log.Count(acl.DeniedCommand) }},
-	{"acl_access_denied_key", func(r *report) any { return r.s.eng.Users.Log.Count(acl.DeniedKey) }},
-	{"acl_access_denied_channel", func(r *report) any { return r.s.eng.Users.Log.Count(acl.DeniedChannel) }},
+	{"acl_access_denied_cmd", func(r *report) any { return r.denied(acl.DeniedCommand) }},
+	{"acl_access_denied_key", func(r *report) any { return r.denied(acl.DeniedKey) }},
+	{"acl_access_denied_channel", func(r *report) any { return r.denied(acl.DeniedChannel) }},
 }
 
 // debugFields are shown only when the client names the section.
@@ -378,6 +379,10 @@ var kvorumFields = []field{
 	certificateField("ca", "serial"), certificateField("ca", "expires_in_seconds"), certificateField("ca", "lifetime_seconds"),
 	{"tls_client_auth_missing", (*report).unfitCertificate},
 	{"dns_slow", (*report).slowDNS},
+	{"last_crossslot", func(r *report) any { return r.newestRefusal(refusal.CrossSlot) }},
+	{"last_noperm", func(r *report) any { return r.newestRefusal(refusal.NoPerm) }},
+	{"last_noauth", func(r *report) any { return r.newestRefusal(refusal.NoAuth) }},
+	{"last_wrongpass", func(r *report) any { return r.newestRefusal(refusal.WrongPass) }},
 	{"shared_entries", func(r *report) any { return r.ifShared(r.s.shared.Stats().Entries) }},
 	{"shared_digest", func(r *report) any { return r.ifShared(r.s.shared.Stats().Digest) }},
 	{"shared_drift", func(r *report) any { return r.ifShared(r.s.shared.Stats().Drift) }},
@@ -420,7 +425,7 @@ var kvorumFields = []field{
 	{"paused_timeout_milliseconds", func(r *report) any { return r.s.eng.PauseLeftMs(r.nowMs) }},
 	{"acl_access_denied_tls_cert", func(r *report) any { return r.s.eng.Users.Log.Count(acl.DeniedCertificate) }},
 	{"acl_permission_changes", func(r *report) any { return r.s.eng.Users.PermissionChanges() }},
-	{"acl_access_denied_db", func(r *report) any { return r.s.eng.Users.Log.Count(acl.DeniedDatabase) }},
+	{"acl_access_denied_db", func(r *report) any { return r.denied(acl.DeniedDatabase) }},
 	{"rdb_saves_consecutive_failures", func(r *report) any { return r.files().SaveFailures }},
 	{"used_active_time_main_thread", func(r *report) any {
 		return strconv.FormatFloat(float64(r.sums().BusyNs+r.sums().SliceNs)/clock.NsPerSec, 'f', 6, 64)
@@ -471,4 +476,17 @@ func (r *report) label(directive string) any {
 		}
 		return nil
 	})
+}
+
+// denied returns how many requests the server and its proxy port have denied for a reason.
+func (r *report) denied(why acl.Reason) uint64 {
+	return r.s.eng.Users.Log.Count(why) + r.s.plain.errors().Denied[why]
+}
+
+// newestRefusal returns nil if no application has got an error with the code.
+func (r *report) newestRefusal(code refusal.Code) any {
+	if value := r.s.eng.Refusals.Newest(code, r.nowMs); value != "" {
+		return value
+	}
+	return nil
 }

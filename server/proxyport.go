@@ -45,6 +45,7 @@ func (s *Server) newPlainPort() *plainPort {
 	p := &plainPort{s: s, changed: make(chan struct{}, 1)}
 	p.node = proxy.NewNode(proxy.NodeOptions{
 		Net: s.front.EventLoops(), Commands: s.eng.Table, Log: s.log, OutputMax: process.OutputLimit(), Script: s.scriptSource, Locate: p.locate,
+		Refusals: &s.eng.Refusals,
 	})
 	s.front.OpenPlainPort(proxyPort{p.node, s})
 	s.cfg.AfterAnyChange(func() error { // configure uses the sockets and certificates of the frontend
@@ -76,6 +77,14 @@ func (s *Server) scriptSource(name []byte) []byte {
 		return []byte(script.Text)
 	}
 	return nil
+}
+
+// errors returns the errors that the proxy port has replied itself. They count as the server's. p may be nil.
+func (p *plainPort) errors() proxy.ErrorCounts {
+	if p == nil {
+		return proxy.ErrorCounts{}
+	}
+	return p.node.Errors()
 }
 
 func (p *plainPort) begun() bool {

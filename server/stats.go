@@ -121,6 +121,9 @@ func (r *reports) ResetStats() {
 	r.s.files.ResetStats()
 	r.s.front.ResetStats()
 	r.s.repl.ResetStats()
+	if r.s.plain != nil {
+		r.s.plain.node.ResetErrors()
+	}
 	r.s.eng.Scripts.ForgetEvicted()
 	r.s.stats.forgetRates.Store(true)
 }

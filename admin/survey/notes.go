@@ -15,6 +15,7 @@ func notesOf(p *Overview) []Problem {
 	d := &diagnosis{Overview: p}
 	d.ownDNS(Note)
 	d.nodesDNS(Note)
+	d.refusals()
 	d.headroom()
 	d.clocks(Note)
 	d.certificates(near, Note)

@@ -59,5 +59,6 @@ func login(c *command.Ctx, user, password []byte) bool {
 	}
 	c.Sess.Flags |= command.Authenticated
 	c.Sess.SetUser(u)
+	c.Refusals.Forgive(c.Sess.ID)
 	return true
 }

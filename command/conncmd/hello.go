@@ -3,6 +3,7 @@ package conncmd
 import (
 	"kvorum/base/ascii"
 	"kvorum/base/num"
+	"kvorum/base/refusal"
 	"kvorum/command"
 	"kvorum/command/servercmd"
 )
@@ -54,6 +55,10 @@ func hello(c *command.Ctx) {
 	if problem != "" {
 		c.Err(problem)
 		return
+	}
+	if refusal.IsTool(string(o.Name)) {
+		c.Sess.Tool = true
+		c.Refusals.Forgive(c.Sess.ID)
 	}
 	if o.Login && !login(c, o.User, o.Password) {
 		return

@@ -112,6 +112,7 @@ var bans = []ban{
 			"data/snapshot":  "loops copy, the encoder writes",
 			"script":         "loops share the compiled scripts",
 			"base/logx":      "any goroutine may log",
+			"base/refusal":   "every loop refuses requests",
 			"base/clock":     "the coarse time is read by every loop",
 			"base/vfs":       "the file system in memory is shared like a real one",
 			"base/vfs/errfs": "tests inject faults from beside",

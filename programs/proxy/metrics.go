@@ -86,6 +86,12 @@ func addPool(p *metrics.Page, f *proxy.PoolStats) {
 	add(metrics.Counter, "abandoned_requests_total", "Requests that were dropped because their client disconnected while they waited for a master.", f.Abandoned)
 	add(metrics.Counter, "ejects_total", "How often a server was ejected from the pool.", f.Ejects)
 	add(metrics.Gauge, "shards_without_master", "Parts of the keys for which the proxy knows no master.", int64(f.ShardsWithoutMaster))
+	for _, code := range slices.Sorted(maps.Keys(f.Errors.ByCode)) {
+		add(metrics.Counter, "errors_total", "Error replies that the proxy has made itself, by their code.", int64(f.Errors.ByCode[code]), "err", code)
+	}
+	for reason, count := range f.Errors.Denials() {
+		add(metrics.Counter, "denied_total", "Failed logins, and requests that the proxy has denied for lack of permissions.", int64(count), "reason", reason)
+	}
 	if c := f.Cache; c != nil {
 		const reads, help = "cache_requests_total", "Reads of keys with a cached prefix: answered from the cache, by the reply to an equal read, or by a server."
 		add(metrics.Counter, reads, help, c.Hits, "result", "hit")

@@ -40,6 +40,9 @@ func (k *Conn) handshake() (steps []step) {
 	case k.Kind.Login != nil: // the server may have got a password since it let the client in without one
 		steps = append(steps, step{words: []string{"PING"}, tolerates: func(reply []byte) bool { return !rejectsCredentials(reply) }})
 	}
+	if k.Kind.Use == PasswordChecks { // the proxy reports failed logins, because it knows whose they are
+		steps = append(steps, step{words: client.SetName(client.PasswordCheckName), tolerates: anyError})
+	}
 	if k.Kind.Proto == 3 {
 		steps = append(steps, step{words: []string{"HELLO", "3"}, tolerates: noHello})
 	}

@@ -65,12 +65,18 @@ type fields struct {
 	bundle   *bundle // in a client's queue the entry stands for this bundle, in a connection's for a share of it
 }
 
+// Current stands for the command of the request that a client is being served.
+const Current = 1<<16 - 1
+
 // Calls keeps unused entries of the clients and connections of one event loop.
 type Calls struct {
 	// HeldMax is how many bytes of replies may be held back for one client. Beyond it the client is disconnected.
 	HeldMax int
 	// Awaited is the number of the entries in the queues of all connections.
 	Awaited int
+	// OwnError, if it is not nil, is told that count requests of a client get an error that no server has made. command is
+	// Request.Command, or Current. It must not send anything.
+	OwnError func(cl *Client, reply []byte, command uint16, count int)
 
 	free      *call
 	freeCount int

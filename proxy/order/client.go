@@ -81,6 +81,26 @@ func (cl *Client) append(c *call) {
 
 // Answer sends a reply that no server makes, or a message, behind the replies to all earlier requests. b is copied.
 func (cl *Client) Answer(b []byte) {
+	cl.noteOwn(b, nil, Current, 1)
+	cl.Relay(b)
+}
+
+// noteOwn is told of a reply that no server has made. whole is not nil if it answers a part: the client gets one error for all of them.
+func (cl *Client) noteOwn(reply []byte, whole *Split, command uint16, count int) {
+	if len(reply) == 0 || reply[0] != '-' || cl.calls.OwnError == nil {
+		return
+	}
+	if whole != nil {
+		if whole.failed {
+			return
+		}
+		whole.failed = true
+	}
+	cl.calls.OwnError(cl, reply, command, count)
+}
+
+// Relay does what Answer does with a server's reply, or a piece of one.
+func (cl *Client) Relay(b []byte) {
 	if cl.first == nil {
 		cl.Sent += uint64(len(b))
 		cl.Out.Send(b)

@@ -135,7 +135,7 @@ func (k *ConnQueue) Take(in []byte) (consumed int, err error) {
 			k.partial += n
 			break
 		}
-		refused := in[at] == '-' && k.partial == 0 && k.observer.Refuses(in[at:at+n])
+		refused := in[at] == '-' && k.partial == 0 && k.takeError(in[at:at+n])
 		if c := k.first; k.partial+n >= LargeMin && c.left == c.count && k.Large != nil {
 			k.Large(c.command, c.request, k.partial+n)
 		}
@@ -152,6 +152,14 @@ func (k *ConnQueue) Take(in []byte) (consumed int, err error) {
 		k.calls.deliver(k.first, in[from:at], false)
 	}
 	return at, err
+}
+
+// takeError shows an error reply to those who want to see it, and returns what Observer.Refuses says.
+func (k *ConnQueue) takeError(reply []byte) (refused bool) {
+	if q := k.first.question; q != nil && q.Errors != nil {
+		q.Errors.ServerError(reply)
+	}
+	return k.observer.Refuses(reply)
 }
 
 // finish gives the oldest entry the end of its replies.
@@ -217,6 +225,9 @@ func (k *ConnQueue) fail(reply []byte, unsent bool, requests int64) {
 		c.unknown = !unsent
 		if c.unknown && k.CloseOnLoss && cl != nil && !cl.pipelined {
 			cl.Out.CloseAfterWrite() // the connection drops the error
+		}
+		if cl != nil {
+			cl.noteOwn(reply, c.whole, c.command, int(c.left))
 		}
 		k.calls.deliver(c, bytes.Repeat(reply, int(c.left)), true)
 	}

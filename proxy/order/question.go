@@ -13,6 +13,8 @@ type Question struct {
 	Asker interface{ Wake() }
 	// Grown, if it is not nil, is called when Reply has grown and is not whole yet. It may take bytes out of Reply.
 	Grown func(q *Question)
+	// Errors, if it is not nil, is told of each reply that is an error, which it borrows.
+	Errors interface{ ServerError(reply []byte) }
 }
 
 // Ask notes that the next count requests of the connection, of size bytes in all, are those of a question.

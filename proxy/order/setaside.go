@@ -90,7 +90,13 @@ func (cl *Client) Reopen(e Entry) {
 	e.c.putAside(nil)
 }
 
-// Finish gives a request that was set aside its reply, which is copied.
+// FinishOwn is Finish for a reply that no server has made.
+func (cl *Client) FinishOwn(e Entry, reply []byte) {
+	cl.noteOwn(reply, e.c.whole, e.c.command, 1)
+	cl.Finish(e, reply)
+}
+
+// Finish gives a request that was set aside a server's reply, which is copied.
 func (cl *Client) Finish(e Entry, reply []byte) {
 	e.c.drop() // reply may be the dropped bytes: they are copied onto themselves
 	e.c.hold(reply)

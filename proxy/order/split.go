@@ -10,6 +10,7 @@ type Split struct {
 	parts   []*call
 	answers [][]byte // memory for the argument of merge
 	left    int      // parts without a reply
+	failed  bool     // Calls.OwnError has been told of a part
 	next    *Split   // next unused one
 }
 
@@ -53,6 +54,7 @@ func (k *ConnQueue) ExpectPart(s *Split, r *Request) {
 // AnswerPart answers the next part without a server. If it is the last part, s must not be used any more.
 func (s *Split) AnswerPart(reply []byte) {
 	cl := s.client
+	cl.noteOwn(reply, s, Current, 1)
 	c := s.add(cl.calls.take())
 	c.hold(reply)
 	c.state = madeHere

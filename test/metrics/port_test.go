@@ -98,9 +98,12 @@ func TestProxyCountsRequestsAndSeesItsServerEnd(t *testing.T) {
 	for range 3 {
 		proxy.ask(t, "INCR a")
 	}
+	proxy.ask(t, "AUTH nobody wrong")
 	p, server := proxy.page(t), `{pool="shop",server="`+s.sock+`"}`
 	p.want(t, `kvorum_proxy_request_duration_seconds_count{pool="shop",cmd="incr"}`, 3)
-	p.want(t, `kvorum_proxy_connections_received_total{pool="shop"}`, 3)
+	p.want(t, `kvorum_proxy_connections_received_total{pool="shop"}`, 4)
+	p.want(t, `kvorum_proxy_errors_total{pool="shop",err="WRONGPASS"}`, 1)
+	p.want(t, `kvorum_proxy_denied_total{pool="shop",reason="auth"}`, 1)
 	p.want(t, "kvorum_proxy_server_up"+server, 1)
 	until(t, func() string {
 		proxy.ask(t, "GET hot")

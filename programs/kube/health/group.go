@@ -90,6 +90,7 @@ func masterOf(info nodeinfo.Status) nodeinfo.Peer {
 // nodeServes reports whether a master of a cluster does its work although its promise is broken: it has no slots yet, and gets replicas
 // only when it is ready, or the trouble concerns only slots whose migration was interrupted.
 func nodeServes(c *wire.Conn) bool {
+	_, _ = c.Do(client.SetName(client.HealthName)...) // a broken connection fails the next command, too
 	nodes, err := topology.AskNodes(c.Do)
 	if err != nil {
 		return false
