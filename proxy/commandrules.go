@@ -38,18 +38,19 @@ type rule struct {
 	use  backend.Use
 	txn  inTxn
 
-	reads    bool // the command changes nothing, so that it can be sent twice
-	keyed    bool // the command names keys
-	oneKey   bool // the command names one key at most
-	script   bool // the command runs a script or a function
-	byText   bool // argument 1 is a script
-	byName   bool // argument 1 is the name of a script
-	alone    bool // with here: earlier requests must have their replies, because later ones take another connection or output
-	guarded  bool // no server executes the command, so the proxy has to ask whether the client's user may use it
-	confirms bool // the reply is a message, which a client gets also if it wants no replies
-	cursor   bool // the command takes a cursor, which holds only at one server
-	otherDB  bool // the command may name a database for its result
-	first    int  // argument that is the first key; 0 if that depends on the request
+	reads      bool // the command changes nothing, so that it can be sent twice
+	keyed      bool // the command names keys
+	oneKey     bool // the command names one key at most
+	script     bool // the command runs a script or a function
+	byText     bool // argument 1 is a script
+	byName     bool // argument 1 is the name of a script
+	alone      bool // with here: earlier requests must have their replies, because later ones take another connection or output
+	guarded    bool // no server executes the command, so the proxy has to ask whether the client's user may use it
+	confirms   bool // the reply is a message, which a client gets also if it wants no replies
+	subscribes bool // SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE: see subscribegate.go
+	cursor     bool // the command takes a cursor, which holds only at one server
+	otherDB    bool // the command may name a database for its result
+	first      int  // argument that is the first key; 0 if that depends on the request
 
 	merge  order.Merge                                   // with inParts, and for commands that all servers get
 	step   int                                           // with inParts: arguments per key
@@ -74,7 +75,7 @@ func special() map[string]rule {
 	alone := func(r rule) rule { r.alone = true; return r }
 	reading := func(r rule) rule { r.reads = true; return r }
 	anyServer := rule{way: toKeys, txn: atServer, reads: true}
-	subscribe, unsubscribe := guarded(steps((*job).subscribe)), steps((*job).unsubscribe)
+	subscribe, unsubscribe := rule{way: inSteps, guarded: true, subscribes: true}, steps((*job).unsubscribe)
 	subscribe.confirms, unsubscribe.confirms = true, true
 	subscriptions := func(merge order.Merge) rule {
 		return rule{way: inSteps, steps: (*job).listSubscriptions, merge: merge, reads: true}

@@ -79,6 +79,8 @@ func (s *session) serveOther(r *rule, in []byte, from, to int) bool {
 		s.Answer(r.answer(s, args))
 	case !s.alone():
 		return false
+	case r.subscribes:
+		s.beginSubscribe(r, args)
 	default:
 		s.beginRequest(r, args, (*job).perform)
 	}

@@ -46,6 +46,9 @@ func (j *job) responsive(p *backend.Backend, kind backend.Kind, limit time.Durat
 	if j.loopPool.fresh(k) {
 		return true
 	}
+	if e := j.loopPool.channels.ByBackend[p]; e != nil && e.SilentFor(limit+p.RoundTrip()) {
+		return false
+	}
 
 	now := j.loop.now()
 	silentSince := now

@@ -3,6 +3,7 @@ package proxy
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 
 	"kvorum/base/hist"
 	"kvorum/proxy/backend"
@@ -28,6 +29,9 @@ type loopPool struct {
 	rechecks  map[*backend.Backend]int // questions of recheckPermissions that each server has not answered yet
 	databases int                      // every database below this number is known to exist
 
+	gated    map[*session]struct{} // clients that wait at Pool.gate
+	anyGated atomic.Bool           // gated has to be looked at when a ticket is released; any event loop clears it
+
 	channels   channels
 	trackers   trackers
 	keyWaiters map[int32]*keyWaiters // by database
@@ -48,7 +52,7 @@ type loopPool struct {
 
 func newLoopPool(lp *loop, pool *Pool, l *layout) *loopPool {
 	b := &loopPool{
-		loop: lp, pool: pool, layout: l, databases: 1,
+		loop: lp, pool: pool, layout: l, databases: 1, gated: map[*session]struct{}{},
 		rechecks: map[*backend.Backend]int{}, paused: map[*job]struct{}{}, keyWaiters: map[int32]*keyWaiters{},
 		foreign: map[string]*foreignCommand{}, logins: map[backend.Credentials]*backend.Login{}, retired: map[string]*hist.Histogram{},
 	}
@@ -163,7 +167,7 @@ func (b *loopPool) use(l *layout) {
 	for j := range b.paused {
 		j.Wake()
 	}
-	b.channels.tend()
+	b.channels.layoutChanged(options, before)
 	b.trackers.Maintain()
 	for _, kw := range b.keyWaiters {
 		kw.Maintain()

@@ -155,6 +155,10 @@ func (g *LocalClient) Direct(in []byte, own *slot.Set) (requests, bytes int) {
 	if s.special || g.Busy() || s.Ending() || s.parser.Pending() && !s.completes(in) || lp.proxy.node.selfConn(s.loopPool) == nil {
 		return 0, 0
 	}
+	if s.mustAskGate() {
+		return 0, 0
+	}
+	s.pass.clearedUpTo = 0 // the session does not count the bytes of a run
 	var parser resp.Parser
 	writes := false
 	for bytes < len(in) {

@@ -45,6 +45,7 @@ type Pool struct {
 	errors      *errorStats
 	scripts     scriptTexts
 	audience    audience
+	gate        subscribeGate
 	slowlog     slowlog
 	quotas      quotas
 	multiplexer backend.Multiplexer

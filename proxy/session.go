@@ -64,6 +64,7 @@ type session struct {
 	scans     []scanMark      // of the client's unfinished scans, the newest last
 
 	publisher publisher
+	pass      gatePass
 
 	checkedRules *acl.Rules // permissions at the node that are known to allow the client's subscriptions
 
@@ -122,6 +123,7 @@ func (s *session) closed() {
 		s.cacheClient.Close()
 	}
 	s.forget()
+	s.dropTicket()
 	s.leaveQuota()
 	if s.spool != nil {
 		s.spool.remove()
@@ -171,6 +173,9 @@ func (s *session) serve(in []byte) (consumed, need int) {
 	s.seen = lp.net.Now
 	n, need := s.serveRequests(in[consumed:])
 	s.received += uint64(n)
+	if s.pass.own != nil && s.job == nil {
+		s.dropTicket()
+	}
 	lp.flush(in[consumed:])
 	if s.Aside > 0 && !s.Owed() {
 		s.Settled()
@@ -186,6 +191,7 @@ func (s *session) serveRequests(in []byte) (consumed, need int) {
 		case s.Ending():
 			return len(in), 0
 		case s.job != nil || s.Aside > 0, s.parts():
+			s.lookAhead(in[consumed:])
 			s.conn.Park()
 			return consumed, 0
 		case s.Waiting > waitingMax:
@@ -214,7 +220,9 @@ func (s *session) serveRequests(in []byte) (consumed, need int) {
 		if !ok {
 			return consumed + n, wanted - n
 		}
-		if !s.serveRequest(in, consumed, consumed+n) {
+		end := s.received + uint64(consumed+n)
+		gated := end > s.pass.clearedUpTo && !s.passesGate(end, s.received+uint64(len(in)))
+		if gated || !s.serveRequest(in, consumed, consumed+n) {
 			s.conn.Park()
 			return consumed, 0
 		}

@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"bytes"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -18,7 +17,8 @@ import (
 
 // Each event loop subscribes once for all its clients, and at every master, because scripts, transactions and keyspace events publish
 // wherever their keys are. A cluster brings each message to all its nodes, so there the loop delivers one of the copies (subscribededup.go);
-// only keyspace events stay on their node. publish.go has the other direction.
+// only keyspace events stay on their node. publish.go has the other direction, subscribegate.go the order of subscriptions and
+// requests, and subscribegap.go what happens when messages may be lost.
 //
 // COMPAT: proxy-messages: messages and replies take different connections.
 
@@ -61,24 +61,37 @@ type topics struct {
 type channels struct {
 	backend.Subscribers
 	loopPool  *loopPool
-	listeners map[topic]map[*session]struct{}
+	listeners map[topic]map[*session]*ticket // with the ticket of each subscription
 	copies    dedup
 	limit     subscriberLimit
 	resync    timer.Timer
+	loggedAt  int64 // when the log was last told of a gap; 0: never
 }
 
 // subscriberState is what channels knows of one subscriber connection.
 type subscriberState struct {
-	has    map[topic]bool // the subscriptions of the connection
-	copies copyLog
+	has      map[topic]uint64 // the subscriptions of the connection, each with the number of its request
+	asked    []change         // the requests without a reply; backend/backlog.go bounds them
+	answered uint64           // number of the newest request with a reply
+	copies   copyLog
+	coverage
 }
+
+// change is a request that begins or ends a subscription.
+type change struct {
+	topic
+	word string
+}
+
+// confirms reports whether the server has confirmed the connection's subscription to a topic.
+func (st *subscriberState) confirms(t topic) bool { return st.has[t] != 0 && st.has[t] <= st.answered }
 
 func stateOf(e *backend.Subscriber) *subscriberState { return e.Data.(*subscriberState) }
 
 func (c *channels) init(b *loopPool) {
 	c.loopPool = b
 	c.Subscribers.Init(&b.group, backend.Kind{Proto: 2}, c)
-	c.listeners, c.resync.Fn = map[topic]map[*session]struct{}{}, c.tend
+	c.listeners, c.resync.Fn = map[topic]map[*session]*ticket{}, c.tend
 	c.copies.init(c)
 	c.limit.init(b)
 }
@@ -91,14 +104,19 @@ func (c *channels) belongs(t topic, e *backend.Subscriber) bool {
 
 // sync subscribes a connection to a topic, or unsubscribes it, as it belongs.
 func (c *channels) sync(t topic, e *backend.Subscriber) {
-	switch belongs := c.belongs(t, e); {
-	case belongs && !stateOf(e).has[t]:
-		stateOf(e).has[t] = true
-		e.Send(wire.Words(t.kind.prefix()+"subscribe", t.name)...)
-	case !belongs && stateOf(e).has[t]:
-		delete(stateOf(e).has, t)
-		e.Send(wire.Words(t.kind.prefix()+"unsubscribe", t.name)...)
+	st := stateOf(e)
+	belongs, word := c.belongs(t, e), t.kind.prefix()+"subscribe"
+	if belongs == (st.has[t] != 0) {
+		return
 	}
+	if belongs {
+		st.has[t] = st.answered + uint64(len(st.asked)) + 1
+	} else {
+		delete(st.has, t)
+		word = t.kind.prefix() + "unsubscribe"
+	}
+	st.asked = append(st.asked, change{t, word})
+	e.Send(wire.Words(word, t.name)...)
 }
 
 // subscribersFor returns the connections that subscribe to some channels or patterns.
@@ -129,7 +147,7 @@ func (c *channels) syncAll(t topic) {
 }
 
 // join subscribes a client, and reports whether it was not subscribed before.
-func (c *channels) join(s *session, t topic) bool {
+func (c *channels) join(s *session, t topic, by *ticket) bool {
 	if s.topics == nil {
 		s.topics = &topics{all: map[topic]struct{}{}}
 		s.review()
@@ -139,13 +157,13 @@ func (c *channels) join(s *session, t topic) bool {
 	}
 	s.topics.all[t] = struct{}{}
 	s.topics.counts[t.kind]++
-	if c.listeners[t] != nil {
-		c.listeners[t][s] = struct{}{}
+	if c.listeners[t] == nil {
+		c.listeners[t] = map[*session]*ticket{}
+		c.loopPool.pool.audience.subscriptions.Add(1)
+	} else {
 		c.loopPool.pool.audience.add(t, 1)
-		return true
 	}
-	c.listeners[t] = map[*session]struct{}{s: {}}
-	c.loopPool.pool.audience.subscriptions.Add(1)
+	c.listeners[t][s] = by
 	c.syncAll(t)
 	return true
 }
@@ -201,29 +219,86 @@ func (s *session) confirm(w *resp.Writer, word string, kind topicKind, name []by
 }
 
 // subscribe serves SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. The client gets its reply when the servers have the subscriptions.
-func (j *job) subscribe(r *rule, args [][]byte) []byte {
-	c, w := &j.loopPool.channels, j.writer()
+func (j *job) subscribe(r *rule, args [][]byte, by *ticket) []byte {
+	b, w := j.loopPool, j.writer()
+	c := &b.channels
 	kind, _ := kindOf(r.spec.Name, "subscribe")
 	j.awaitMasters()
 	if j.canceled {
 		return errGone
 	}
-	c.Want(true)
+	if !slices.ContainsFunc(b.group.Masters, func(p *backend.Backend) bool { return p.Server != nil }) {
+		return b.NoMaster()
+	}
+	c.connect()
 	var added []topic
 	for _, name := range args[1:] {
-		if t := (topic{kind, string(name)}); c.join(j.session, t) {
+		if t := (topic{kind, string(name)}); c.join(j.session, t, by) {
 			added = append(added, t)
 		}
 		j.confirm(w, r.spec.Name, kind, append([]byte{}, name...))
 	}
-	complaint, _ := j.catchUp(c.subscribersFor(kind, args[1:])) // a server that is away gets the subscriptions when it is back
-	if complaint == nil || backend.RefusalOf(complaint, j.loopPool.layout.settings) != backend.NotRefused {
+	if len(added) > 0 && by.isReliedOn() { // a request has passed while the job has waited
+		j.conn.Close()
+	}
+	refusal := j.awaitConfirmation(added, args[1:], by)
+	if refusal == nil {
 		return w.B
 	}
 	for _, t := range added {
 		c.leave(j.session, t)
 	}
-	return complaint
+	return refusal
+}
+
+// awaitConfirmation waits until the servers have some topics of one kind, and returns the error of one that refuses them. A server that
+// is away gets the subscriptions when it is back.
+func (j *job) awaitConfirmation(topics []topic, names [][]byte, by *ticket) (refusal []byte) {
+	b := j.loopPool
+	c := &b.channels
+	lacks := func(e *backend.Subscriber) bool {
+		return slices.ContainsFunc(topics, func(t topic) bool { return c.belongs(t, e) && !stateOf(e).confirms(t) })
+	}
+	for try := 0; len(topics) > 0; try++ {
+		tried, all := b.layout, c.subscribersFor(topics[0].kind, names)
+		prompt := slices.DeleteFunc(slices.Clone(all), func(e *backend.Subscriber) bool { return !c.answersSoon(e.Conn.Backend) })
+		if slices.ContainsFunc(prompt, lacks) {
+			j.catchUp(prompt)
+		}
+		if len(prompt) < len(all) && slices.ContainsFunc(all, lacks) {
+			by.release()
+			j.catchUp(all)
+		}
+
+		refusal, by.refusal = by.refusal, nil
+		until := b.group.WaitDeadline(j.since)
+		if backend.RefusalOf(refusal, tried.settings) == backend.NotRefused || j.canceled || j.loop.now() >= until {
+			break
+		}
+		j.pause(try, until, tried)
+		c.tend()
+	}
+	return forClient(refusal, b.layout.settings)
+}
+
+// connect makes the subscriber connections. The other event loops make theirs too, so that their first subscribers need not wait for it.
+func (c *channels) connect() {
+	if !c.Wanted {
+		for _, b := range c.loopPool.pool.loopPools {
+			b.loop.net.Post(func() { b.channels.Want(!b.group.Ended) })
+		}
+	}
+	c.Want(true)
+}
+
+// answersSoon reports whether a server is not known to be down or stalled.
+func (c *channels) answersSoon(p *backend.Backend) bool {
+	e := c.ByBackend[p]
+	if e != nil && e.SilentFor(backend.SilenceShort+p.RoundTrip()) {
+		return false
+	}
+	connected := e != nil && e.Conn.Ready()
+	return p.Server != nil && (connected || !p.Down()) && !slices.ContainsFunc(p.Shared, (*backend.Conn).Stalled)
 }
 
 // unsubscribe serves UNSUBSCRIBE, PUNSUBSCRIBE and SUNSUBSCRIBE.
@@ -252,52 +327,78 @@ func (j *job) unsubscribe(r *rule, args [][]byte) []byte {
 
 // Opened implements backend.Listener.
 func (c *channels) Opened(e *backend.Subscriber) {
-	e.Data = &subscriberState{has: map[topic]bool{}}
+	e.Data = &subscriberState{has: map[topic]uint64{}}
 	for t := range c.listeners {
 		c.sync(t, e)
 	}
-	e.Ping(func([]byte, bool) {})
+	c.beginCoverage(e)
 }
 
 // Closed implements backend.Listener.
 func (c *channels) Closed(e *backend.Subscriber) {
 	c.copies.ended(e)
-	b, p := c.loopPool, e.Conn.Backend
-	ending := b.group.Ended || b.loop.proxy.context.Err() != nil
-	if len(c.listeners) > 0 && e.Works && !ending && slices.Contains(b.group.Masters, p) {
-		b.loop.proxy.log.Warningf("Pool %s: the Pub/Sub connection to server %s has ended, so subscribers may miss messages. "+
-			"If the server is up, check its client-output-buffer-limit for the class pubsub", b.pool.name, p.Server.Title)
-	}
+	c.endCoverage(e)
 }
 
 // Received implements backend.Listener.
 func (c *channels) Received(e *backend.Subscriber, v *resp.Value) {
-	if v.IsError() {
-		if backend.RefusalOf(append([]byte{'-'}, v.Str...), c.loopPool.layout.settings) != backend.NotRefused {
-			c.shardChannelsMoved(e)
-		}
-		return
+	st := stateOf(e)
+	if v.IsError() && len(st.asked) > 0 {
+		c.answered(e, v.AppendWire(nil))
 	}
 	if len(v.Elems) < 3 {
 		return
 	}
 	word, channel, text := string(v.Elems[0].Str), v.Elems[len(v.Elems)-2].Str, v.Elems[len(v.Elems)-1].Str
 	kind, isMessage := kindOf(word, "message")
-	event := bytes.HasPrefix(channel, []byte("__keyspace@")) || bytes.HasPrefix(channel, []byte("__keyevent@")) || bytes.HasPrefix(channel, []byte("__subkey"))
+	t, event := topic{kind, string(v.Elems[1].Str)}, isEventChannel(channel)
 	switch {
-	case word == "sunsubscribe" && stateOf(e).has[topic{shardTopic, string(channel)}]:
-		c.shardChannelsMoved(e)
-	case !isMessage, event && (isMark(channel) || isMark(text)):
+	case !isMessage && len(st.asked) > 0 && st.asked[0].word == word && st.asked[0].name == t.name:
+		c.answered(e, nil)
+	case word == "sunsubscribe" && st.confirms(topic{shardTopic, t.name}): // the node has given the slot away
+		t.kind = shardTopic
+		delete(st.has, t)
+		c.disconnect(t, e, everybody)
+		c.resyncSoon()
+	case !isMessage, !st.confirms(t), event && (isMark(channel) || isMark(text)):
+		// A message of a subscription that has ended is not for the clients of the next one, who would see a gap behind it.
 	case c.loopPool.layout.options.Kind != Cluster || event || kind == shardTopic:
-		c.deliver(topic{kind, string(v.Elems[1].Str)}, v.AppendWire(nil))
+		c.deliver(t, v.AppendWire(nil))
 	default:
-		c.copies.heard(e, topic{kind, string(v.Elems[1].Str)}, v)
+		c.copies.heard(e, t, v)
 	}
 }
 
-// shardChannelsMoved subscribes to the shard channels of a connection anew, a moment later: its node has refused one, or given one away.
-func (c *channels) shardChannelsMoved(e *backend.Subscriber) {
-	maps.DeleteFunc(stateOf(e).has, func(t topic, _ bool) bool { return t.kind == shardTopic })
+// answered handles the reply to the oldest request of a connection. refusal is the reply if it is an error.
+func (c *channels) answered(e *backend.Subscriber, refusal []byte) {
+	st := stateOf(e)
+	t := st.asked[0].topic
+	st.asked[0], st.asked = change{}, st.asked[1:]
+	st.answered++
+	if st.has[t] != st.answered {
+		return // the subscription has ended since
+	}
+	if refusal == nil {
+		c.confirmed(t, e)
+		return
+	}
+
+	delete(st.has, t)
+	if c.dependsOn(t, e) {
+		c.disconnect(t, e, thoseWhoRely)
+	}
+	for _, by := range c.listeners[t] {
+		if !by.finished {
+			by.refusal = refusal
+		}
+	}
+	if backend.RefusalOf(refusal, c.loopPool.layout.settings) != backend.NotRefused {
+		c.resyncSoon()
+	}
+}
+
+// resyncSoon subscribes to shard channels anew, a moment later: a node has refused one, or given one away.
+func (c *channels) resyncSoon() {
 	c.loopPool.pool.refreshMasters()
 	c.loopPool.loop.timers.Soon(&c.resync, pauseMax)
 }

@@ -55,7 +55,7 @@ func (d *dedup) init(c *channels) {
 // heard is told of each copy of a message. v is borrowed.
 func (d *dedup) heard(e *backend.Subscriber, t topic, v *resp.Value) {
 	if d.primary == nil {
-		d.primary = d.firstPrimary(e)
+		d.promote(d.firstPrimary(e))
 	}
 	log := &stateOf(e).copies
 	if log.untracked && e != d.primary && !e.AwakeFor(backend.SilenceShort) {
@@ -95,14 +95,16 @@ func (d *dedup) deliver(m loggedMessage) {
 	d.channels.deliver(m.topic, m.wire)
 }
 
-// firstPrimary returns the connection to the proxy's own node if there is one, else that on which a message has just come.
+// firstPrimary returns the connection to the proxy's own node if there is one, else that on which a message has just come. It prefers
+// those without a gap.
 func (d *dedup) firstPrimary(sender *backend.Subscriber) *backend.Subscriber {
+	best := sender
 	for p, e := range d.channels.ByBackend {
-		if d.channels.loopPool.isOwnNode(p) && e.Conn.Ready() {
-			return e
+		if stateOf(e).gapless && (!stateOf(best).gapless || d.channels.loopPool.isOwnNode(p)) {
+			best = e
 		}
 	}
-	return sender
+	return best
 }
 
 // ended is told of each subscriber connection that has ended.
@@ -112,11 +114,11 @@ func (d *dedup) ended(e *backend.Subscriber) {
 	}
 }
 
-// furthestAhead returns the connection that has the most messages that were not delivered; nil if none has any.
+// furthestAhead returns the connection without a gap that has the most messages that were not delivered; nil if none has any.
 func (d *dedup) furthestAhead() (best *backend.Subscriber) {
 	longest := 0
 	for _, e := range d.channels.ByBackend {
-		if n := len(stateOf(e).copies.ahead.entries); n > longest {
+		if n := len(stateOf(e).copies.ahead.entries); n > longest && stateOf(e).gapless {
 			best, longest = e, n
 		}
 	}

@@ -1,11 +1,13 @@
 package proxy
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"kvorum/acl"
 	"kvorum/proxy/backend"
 	"kvorum/proxy/timer"
 	"kvorum/proxy/wire"
@@ -95,7 +97,27 @@ func (sl *subscriberLimit) checkAll() {
 	}
 }
 
-var limitRequest = resp.AppendCommandStrings(nil, "CONFIG", "GET", "client-output-buffer-limit")
+var limitRequest = []string{"CONFIG", "GET", "client-output-buffer-limit"}
+
+// query sends limitRequest to a server; done is that of Backend.Query. Where the pool's user has ACL DRYRUN, it asks for the permission
+// first, since a denial would enter the server's ACL LOG.
+func (sl *subscriberLimit) query(p *backend.Backend, done func(reply []byte)) {
+	send := func(words []string, done func(reply []byte)) {
+		p.Query(backend.Kind{Proto: 2}, resp.AppendCommandStrings(nil, words...), 1, done)
+	}
+	o := sl.loopPool.layout.options
+	if !o.Clients.ServerUsers {
+		send(limitRequest, done)
+		return
+	}
+	send(append([]string{"ACL", "DRYRUN", cmp.Or(o.Access.User, acl.DefaultName)}, limitRequest...), func(reply []byte) {
+		if reply == nil || reply[0] == '$' { // the text of a denial
+			done(reply)
+		} else {
+			send(limitRequest, done)
+		}
+	})
+}
 
 // ask asks all masters for the limit, since any of them may hang. The first answer counts.
 func (sl *subscriberLimit) ask() {
@@ -105,7 +127,7 @@ func (sl *subscriberLimit) ask() {
 			continue
 		}
 		sl.asking[p] = true
-		p.Query(backend.Kind{Proto: 2}, limitRequest, 1, func(reply []byte) {
+		sl.query(p, func(reply []byte) {
 			delete(sl.asking, p)
 			if reply == nil || backend.CannotWork(reply) || answered {
 				return

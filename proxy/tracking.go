@@ -36,6 +36,9 @@ type trackers struct {
 	settled   bool                // the first connections have been made: a further one means that changes were not heard
 }
 
+// invalidationChannel is where a client of RESP2 gets invalidations.
+const invalidationChannel = "__redis__:invalidate"
+
 // trackedMax is how many keys an event loop remembers, as tracking-table-max-keys does in a server.
 const trackedMax = 1_000_000
 
@@ -262,7 +265,7 @@ func (s *session) sendInvalidation(keys []byte, redirected bool) {
 	case redirected && s.topics != nil:
 		w.Push(3)
 		w.BulkString("message")
-		w.BulkString("__redis__:invalidate")
+		w.BulkString(invalidationChannel)
 	default:
 		return
 	}

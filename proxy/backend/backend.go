@@ -22,6 +22,8 @@ type Backend struct {
 	away   away
 	lostAt int64 // when a connection has last ended by a fault
 
+	roundTrip time.Duration // see RoundTrip
+
 	deposals      int // waits for its last replies that are under way (depose.go)
 	filesReserved int // the server's part of Loop.FilesReserved
 
@@ -58,6 +60,16 @@ func (p *Backend) Address() string {
 
 // Down reports whether the newest attempt to connect has failed.
 func (p *Backend) Down() bool { return p.away.reply != nil }
+
+// RoundTrip returns the shortest time in which the server has answered a handshake, or a PING on a subscriber connection; 0 before the first.
+func (p *Backend) RoundTrip() time.Duration { return p.roundTrip }
+
+// noteRoundTrip is told of the answer to a request that was sent at a time.
+func (p *Backend) noteRoundTrip(since int64) {
+	if took := time.Duration(max(p.Group.Loop.Now()-since, 1)); p.roundTrip == 0 || took < p.roundTrip {
+		p.roundTrip = took
+	}
+}
 
 // Rejects reports whether the server is up, and has answered the handshake of the newest attempt with an error.
 func (p *Backend) Rejects() bool { return p.away.rejects }

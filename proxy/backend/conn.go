@@ -59,6 +59,7 @@ type Conn struct {
 	scripts scriptNames
 
 	CreatedAt int64 // netloop.Server.Mono when the connection was made
+	openedAt  int64 // when the handshake began
 	readyAt   int64
 	usedAt    int64
 	RepliedAt int64  // when the server has last sent a reply after the handshake; 0 if never

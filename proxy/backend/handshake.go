@@ -93,7 +93,7 @@ func (k *Conn) Opened(c *netloop.Conn) bool {
 // beginHandshake is called when the connection is made, and returns the requests of the handshake.
 func (k *Conn) beginHandshake() (requests []byte) {
 	k.Backend.Group.Loop.connections += int64(k.Sockets())
-	k.state, k.steps = handshaking, k.handshake()
+	k.state, k.steps, k.openedAt = handshaking, k.handshake(), k.Backend.Group.Loop.Now()
 	for _, s := range k.steps {
 		requests = resp.AppendCommandStrings(requests, s.words...)
 	}
@@ -152,6 +152,7 @@ func (k *Conn) readHandshake(in []byte) (consumed int) {
 		}
 		consumed += n
 	}
+	k.Backend.noteRoundTrip(k.openedAt)
 	if k.Backend.Group.owner.Admits(k) {
 		k.Admit()
 	}

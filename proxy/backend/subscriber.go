@@ -33,14 +33,21 @@ type Listener interface {
 type Subscriber struct {
 	set       *Subscribers
 	Conn      *Conn
-	pings     []func(complaint []byte, heard bool) // what is to be called when each PING is answered
-	complaint []byte                               // first error since the newest answer to PING
-	awaitedAt int64                                // since when pings have waited without any input from the server
-	wokeAt    int64                                // when the server has last ended a silence of SilenceShort; 0 if never
-	backlog   int                                  // bytes that addToBacklog has counted since the server's last input
-	Works     bool                                 // the server has answered a PING
-	Refused   bool                                 // the server has refused to send messages
-	Data      any                                  // for the Listener
+	pings     []ping
+	complaint []byte // first error since the newest answer to PING
+	awaitedAt int64  // since when pings have waited without any input from the server
+	wokeAt    int64  // when the server has last ended a silence of SilenceShort; 0 if never
+	backlog   int    // bytes that addToBacklog has counted since the server's last input
+	Works     bool   // the server has answered a PING
+	Refused   bool   // the server has refused to send messages
+	Kept      bool   // Maintain leaves the connection open although its server is no master; the Listener closes it
+	Data      any    // for the Listener
+}
+
+// ping is a PING that has no answer yet.
+type ping struct {
+	sentAt int64
+	done   func(complaint []byte, heard bool)
 }
 
 // SilenceShort is the time without a reply after which the proxy turns to another server, where a false alarm does no harm.
@@ -70,7 +77,7 @@ func (es *Subscribers) Want(wanted bool) {
 func (es *Subscribers) Maintain() {
 	masters := es.group.Masters
 	for p, e := range es.ByBackend {
-		if !es.Wanted || !slices.Contains(masters, p) {
+		if !es.Wanted || !e.Kept && !slices.Contains(masters, p) {
 			e.Conn.Close()
 		}
 	}
@@ -115,11 +122,12 @@ func (e *Subscriber) Send(args ...[]byte) {
 // Ping calls done when the server has executed all that was sent, or the connection has ended. complaint is the first error that the server
 // has sent since the PING before.
 func (e *Subscriber) Ping(done func(complaint []byte, heard bool)) {
+	now := e.set.group.Loop.Now()
 	if len(e.pings) == 0 {
-		e.awaitedAt = e.set.group.Loop.Now()
+		e.awaitedAt = now
 	}
 	e.Send([]byte("PING"))
-	e.pings = append(e.pings, done)
+	e.pings = append(e.pings, ping{now, done})
 	e.addToBacklog(pingBytes)
 }
 
@@ -163,7 +171,8 @@ func (e *Subscriber) take(v *resp.Value, raw []byte) {
 	pong := v.Type == '+' && string(v.Str) == "PONG" || v.Type == '*' && len(v.Elems) == 2 && ascii.EqualFold(v.Elems[0].Str, "pong")
 	switch {
 	case pong && len(e.pings) > 0:
-		done, complaint := e.pings[0], e.complaint
+		done, complaint := e.pings[0].done, e.complaint
+		e.Conn.Backend.noteRoundTrip(e.pings[0].sentAt)
 		if !e.Works {
 			e.Works, e.set.pause = true, retryPauseMin
 		}
@@ -190,8 +199,8 @@ func refusesPing(reply []byte) bool {
 func (e *Subscriber) ended() {
 	es := e.set
 	delete(es.ByBackend, e.Conn.Backend)
-	for _, done := range e.pings {
-		done(nil, false)
+	for _, p := range e.pings {
+		p.done(nil, false)
 	}
 	e.pings = nil
 	es.listener.Closed(e)

@@ -165,9 +165,6 @@ func (e *experiment) prepare(w workload) {
 	e.Deploy(e.deployment.args, append([]string{"cluster-spread-delay 0", "cluster-spread-first-delay 0"}, w.directives...)...)
 	if e.route.client.proxy != nil {
 		e.StartAppProxy()
-		for _, h := range e.Hosts {
-			h.Provoked = "app" // when a subscriber lags, the proxy tries to read client-output-buffer-limit as that user
-		}
 	}
 	e.Await(e.Settled)
 	own := e.ownShard()

@@ -106,7 +106,9 @@ func TestPoolMovesToTheClusterAndBack(t *testing.T) {
 	if got := waiter.Next(); got != "[jobs one]" {
 		t.Errorf("the client that has waited during the move gets %s", got)
 	}
-	wait.For(t, "the subscription goes on", func() bool { return c.Ask("PUBLISH news hello") != "" && listener.Arrived() })
+	if _, err := listener.Reply(); err == nil {
+		t.Error("the subscriber may have missed messages during the move, and is still connected")
+	}
 	w.imports("", 0, "moved to the cluster already")
 
 	c.Want("DEL lost", "1")

@@ -134,10 +134,12 @@ func (cs *counters) check(counter *acked.Counter, reply string, now int64) error
 type bystanders struct {
 	c, subscriber, waiter, writer, watcher, cache client
 	lost, kept                                    string // keys of the master that fails, and of another one
+	hasCopies                                     bool   // the other masters have all messages, too, so the subscriber misses none
 }
 
 func startBystanders(t *testing.T, d *deployment, failing, staying int) *bystanders {
 	b := &bystanders{c: d.client(t), subscriber: d.client(t), waiter: d.client(t), watcher: d.client(t), cache: d.client(t)}
+	b.hasCopies = d.cluster
 	b.lost, b.kept = b.c.keyAt("key", failing), b.c.keyAt("key", staying)
 	b.subscriber.Want("SUBSCRIBE "+b.lost, "[subscribe "+b.lost+" 1]")
 	b.waiter.Say("BLPOP {" + b.lost + "}l {" + b.kept + "}l 0")
@@ -160,8 +162,12 @@ func (b *bystanders) check() {
 	b.c.T.Helper()
 	b.c.Want("WAIT 0 0", "0") // the new master may lack the write
 	b.c.Want("GET "+b.lost, "before")
-	b.c.AwaitIs("PUBLISH "+b.lost+" hello", "1")
-	b.subscriber.WantNext("[message " + b.lost + " hello]")
+	if b.hasCopies {
+		b.c.AwaitIs("PUBLISH "+b.lost+" hello", "1")
+		b.subscriber.WantNext("[message " + b.lost + " hello]")
+	} else {
+		b.subscriber.wantClosed()
+	}
 	b.c.Want("RPUSH {"+b.lost+"}l a", "1")
 	b.waiter.WantNext("[{" + b.lost + "}l a]")
 	b.writer.WantNext("0")
@@ -231,6 +237,9 @@ func TestClusterChanges(t *testing.T) {
 		t.Errorf("SCAN has missed %v", missed)
 	}
 	moveSlotOf(t, c, shardChannel, func() {})
+	subscriber.wantClosed() // Redis ends the subscription before another node accepts it
+	subscriber = d.client(t)
+	subscriber.Ask("SSUBSCRIBE " + shardChannel)
 	reader.AwaitIs("SPUBLISH "+shardChannel+" hello", "1")
 	subscriber.WantNext("[smessage " + shardChannel + " hello]")
 	if n := cs.unsure.Load(); n > 0 {

@@ -113,7 +113,7 @@ func TestMessagesWhileAMasterHangs(t *testing.T) {
 	}
 }
 
-// Messages go on while any one master is dead.
+// Messages go on while any one master is dead. Without a cluster no other master has copies of its last ones, so clients subscribe again.
 func TestMessagesWhileAMasterIsDead(t *testing.T) {
 	t.Parallel()
 	for kind, deploy := range threeMasters {
@@ -125,6 +125,10 @@ func TestMessagesWhileAMasterIsDead(t *testing.T) {
 				n.exchange(60)
 				must(t, d.masters[dead].Kill())
 				awaitIdle(t, d.masters[(dead+1)%3])
+				if !d.cluster {
+					n.subscriber.wantClosed()
+					n = openNewsroom(t, d)
+				}
 				n.exchange(60)
 			})
 		}

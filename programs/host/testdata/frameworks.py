@@ -38,22 +38,14 @@ def run_celery():
         app.conf.broker_transport_options = app.conf.result_backend_transport_options = {"master_name": master, "sentinel_kwargs": login}
         app.conf.redis_username = at.username  # the result backend does not take it from a sentinel:// URL
 
-    # Celery subscribes to a result without awaiting the confirmation. A proxy that must first connect to its backend can then miss a quick
-    # task's message (docs/ops/known-limitations.md), so this task ends after the confirmation.
-    subscribed = threading.Event()
-
     @app.task(name="add")
     def add(a, b):
-        subscribed.wait()
         return a + b
 
     def produce():
         while not app.control.ping(limit=1):  # it reaches the worker by PSUBSCRIBE
             pass
         result = add.delay(40, 2)
-        app.backend.result_consumer.consume_from(result.id)
-        app.backend.result_consumer.drain_events(timeout=120)  # reads one reply, which is the confirmation
-        subscribed.set()
         print("done", result.get(disable_sync_subtasks=False), flush=True)
 
     threading.excepthook = lambda failure: (sys.excepthook(*failure[:3]), os._exit(1))

@@ -1,0 +1,206 @@
+package proxy
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"kvorum/proxy/backend"
+	"kvorum/proxy/timer"
+)
+
+// A server's subscriber gets every message, or its connection ends. The proxy keeps that promise: it disconnects the subscribers of a
+// topic when the subscription at a server that the topic depends on
+//
+//   - ends, because messages may have been on their way, or
+//   - begins late, after the clients have had their confirmation or a request has passed it: the server has restarted, is new, or was silent.
+//
+// Without a cluster, every topic depends on every master, since a script can publish on any channel. In a cluster, keyspace events do, and
+// a shard channel depends on its master. Other messages reach all masters, so one connection without a gap is enough for them.
+
+// coverage is what a subscriber connection is known to have heard.
+type coverage struct {
+	// gapless says that the connection has each message of a cluster that has not been delivered: it has overlapped with another such one.
+	gapless bool
+	// added is not nil while a server that a reload has added is being subscribed to. It has had no requests of the pool before.
+	added *ticket
+	// drained says that the server has left the pool, and all its messages have come.
+	drained bool
+}
+
+// eventPrefixes are the beginnings of the channels of keyspace events.
+var eventPrefixes = [...]string{"__keyspace@", "__keyevent@", "__subkey"}
+
+func isEventChannel(name []byte) bool {
+	for _, prefix := range eventPrefixes {
+		if len(name) >= len(prefix) && string(name[:len(prefix)]) == prefix {
+			return true
+		}
+	}
+	return false
+}
+
+// mayBeEvent reports whether a channel or a pattern may get keyspace events.
+func (t topic) mayBeEvent() bool {
+	wild := strings.IndexAny(t.name, `*?[\`)
+	if t.kind != patternTopic || wild < 0 {
+		return isEventChannel([]byte(t.name))
+	}
+	literal := t.name[:wild]
+	return isEventChannel([]byte(literal)) || slices.ContainsFunc(eventPrefixes[:], func(prefix string) bool { return strings.HasPrefix(prefix, literal) })
+}
+
+// dependsOn reports whether a message of a topic may come on one connection and on no other.
+func (c *channels) dependsOn(t topic, e *backend.Subscriber) bool {
+	switch st := stateOf(e); {
+	case t == topic{channelTopic, invalidationChannel}: // tracking.go tells its subscribers of gaps
+		return false
+	case st.drained, st.added != nil && !st.added.isReliedOn():
+		return false
+	case !e.Conn.Backend.Server.InCluster, t.kind == shardTopic, t.mayBeEvent():
+		return true
+	}
+	return c.otherCopy(t, e) == nil
+}
+
+// otherCopy returns a connection other than e that gets all messages of an ordinary topic of a cluster, or nil.
+func (c *channels) otherCopy(t topic, e *backend.Subscriber) *backend.Subscriber {
+	for p, other := range c.ByBackend {
+		if other != e && p.Server.InCluster && stateOf(other).gapless && stateOf(other).confirms(t) {
+			return other
+		}
+	}
+	return nil
+}
+
+// beginCoverage is called for a new connection, behind its subscriptions.
+func (c *channels) beginCoverage(e *backend.Subscriber) {
+	st := stateOf(e)
+	st.gapless = !slices.ContainsFunc(c.List(), func(other *backend.Subscriber) bool { return len(c.listeners) > 0 && stateOf(other).gapless })
+	e.Ping(func(_ []byte, heard bool) {
+		st.added.finish()
+		st.added = nil
+		if !heard || st.gapless {
+			return
+		}
+		for _, other := range c.ByBackend {
+			if stateOf(other).gapless {
+				other.Ping(func(_ []byte, heard bool) { st.gapless = st.gapless || heard })
+			}
+		}
+	})
+}
+
+// confirmed is called when a server has begun to send the messages of a topic.
+func (c *channels) confirmed(t topic, e *backend.Subscriber) {
+	if c.dependsOn(t, e) {
+		c.disconnect(t, e, thoseWhoRely)
+	} else if e == c.copies.primary && c.isReliedOn(t) && c.otherCopy(t, e) != nil {
+		c.copies.promote(c.otherCopy(t, e))
+	}
+}
+
+// isReliedOn reports whether some client may take its subscription to a topic to be in force.
+func (c *channels) isReliedOn(t topic) bool {
+	for _, by := range c.listeners[t] {
+		if by.isReliedOn() {
+			return true
+		}
+	}
+	return false
+}
+
+// endCoverage is called when a connection has ended.
+func (c *channels) endCoverage(e *backend.Subscriber) {
+	b, st := c.loopPool, stateOf(e)
+	if b.group.Ended || b.loop.proxy.context.Err() != nil {
+		return
+	}
+	for t := range st.has {
+		switch {
+		case !c.dependsOn(t, e):
+		case st.confirms(t):
+			c.disconnect(t, e, everybody)
+		case e.Works:
+			c.disconnect(t, e, thoseWhoRely)
+		}
+	}
+	if !slices.ContainsFunc(c.List(), func(other *backend.Subscriber) bool { return stateOf(other).gapless }) {
+		for _, other := range c.ByBackend { // whoever has been there for the gap is gone
+			stateOf(other).gapless = true
+		}
+	}
+}
+
+// victims says which subscribers of a topic a gap concerns.
+type victims bool
+
+const (
+	everybody    victims = true  // also those who await their confirmation: messages may wait behind it
+	thoseWhoRely victims = false // see ticket.isReliedOn
+)
+
+// gapLogInterval is the shortest time between two log lines of an event loop about disconnected subscribers.
+const gapLogInterval = 10 * time.Second
+
+// disconnect ends the connections of the subscribers of a topic, who may have missed a message of a server.
+func (c *channels) disconnect(t topic, e *backend.Subscriber, whom victims) {
+	b, closed := c.loopPool, false
+	for s, by := range c.listeners[t] {
+		if whom == everybody || by.isReliedOn() {
+			s.conn.Close()
+			closed = true
+		}
+	}
+	if now := b.loop.now(); closed && (c.loggedAt == 0 || now-c.loggedAt >= int64(gapLogInterval)) {
+		c.loggedAt = now
+		b.loop.proxy.log.Warningf("Pool %s: disconnecting subscribers that may have missed messages of server %s. "+
+			"If it has not failed or restarted, check its client-output-buffer-limit for the class pubsub", b.pool.name, e.Conn.Backend.Server.Title)
+	}
+}
+
+// layoutChanged is called when the loop has a new layout. before and former are the options and the servers of the one before.
+//
+// A reload that adds or removes fixed servers leaves no gap: requests wait for the subscriptions at a new server, and a removed one is
+// heard out.
+func (c *channels) layoutChanged(before *PoolOptions, former []*backend.Backend) {
+	b, o := c.loopPool, c.loopPool.layout.options
+	resized := o != before && o.Kind == Fixed && before.Kind == Fixed && len(c.listeners) > 0
+	if !resized {
+		c.tend()
+		return
+	}
+	for p, e := range c.ByBackend {
+		if b.deposed(p) {
+			c.drain(e)
+		}
+	}
+	c.tend()
+	for p, e := range c.ByBackend {
+		if !slices.ContainsFunc(former, func(old *backend.Backend) bool { return old.Address() == p.Address() }) && !e.Works && stateOf(e).added == nil {
+			stateOf(e).added = b.drawTicket()
+		}
+	}
+}
+
+// drain closes the connection to a server that has left the pool, when the requests that were under way have had their time.
+func (c *channels) drain(e *backend.Subscriber) {
+	e.Kept = true
+	timers := &c.loopPool.loop.timers
+	end := func() {
+		e.Kept = false
+		c.Maintain()
+	}
+	timers.Soon(&timer.Timer{Fn: end}, silenceLong)
+	timers.Soon(&timer.Timer{Fn: func() {
+		if e.Conn.Broken() {
+			return
+		}
+		e.Ping(func(_ []byte, heard bool) {
+			if heard {
+				stateOf(e).drained = !slices.Contains(c.loopPool.group.Masters, e.Conn.Backend)
+				end()
+			}
+		})
+	}}, backend.DeposedGrace)
+}

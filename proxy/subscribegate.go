@@ -1,0 +1,210 @@
+package proxy
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kvorum/proxy/backend"
+	"kvorum/proxy/timer"
+	"kvorum/resp"
+)
+
+// A server executes SUBSCRIBE before the requests that it reads later, and clients such as Celery rely on that without awaiting the
+// confirmation. In the proxy a subscription takes another connection than those requests. So it draws a numbered ticket, and a request
+// of any event loop waits until all tickets that existed at its arrival are released:
+//
+//	SUBSCRIBE ── draw ──► holding ── the servers confirm ─────────────────────────────────► finished
+//	                         └────── a server is down, or late ──► released ── confirmed ──► finished
+//
+// A request that goes on while a ticket is released and not finished has passed it. The subscriber may have missed a message of that
+// request, so subscribegap.go applies.
+//
+// Cost: one atomic load for each read from a client while no subscription is under way.
+
+// subscribeGate holds the requests of a pool behind its unconfirmed subscriptions. All event loops share it.
+type subscribeGate struct {
+	unfinished   atomic.Int64
+	drawn        atomic.Uint64 // number of the newest ticket
+	releasedUpTo atomic.Uint64
+
+	mu         sync.Mutex
+	holding    []*ticket // by number; the first one is not released. Bound: one for each client and each new server
+	passedUpTo uint64    // a request has gone on that came after the ticket with this number
+}
+
+// ticket is a subscription under way. Only its event loop uses it, but for released, which subscribeGate.mu guards.
+type ticket struct {
+	loopPool *loopPool
+	number   uint64
+	drawnAt  int64
+	timer    timer.Timer
+	released bool
+	finished bool
+	refusal  []byte // error of a server that has refused one of the topics
+}
+
+// gatePass is what a session knows of its pool's subscribeGate. Positions count the bytes of session.received.
+type gatePass struct {
+	clearedUpTo uint64  // the input up to this position waits for no ticket
+	awaited     uint64  // number of the ticket for which the input up to awaitedFor waits; 0: none
+	awaitedFor  uint64  // position
+	own         *ticket // of the SUBSCRIBE that the client's job is going to execute; may be nil
+}
+
+// drawTicket makes the pool's later requests wait, at most for SilenceShort beyond a round trip.
+func (b *loopPool) drawTicket() *ticket {
+	g, t := &b.pool.gate, &ticket{loopPool: b, drawnAt: b.loop.now()}
+	g.mu.Lock()
+	g.unfinished.Add(1)
+	t.number = g.drawn.Add(1)
+	g.holding = append(g.holding, t)
+	g.mu.Unlock()
+
+	t.timer.Fn = t.expire
+	b.loop.timers.Soon(&t.timer, backend.SilenceShort)
+	if !slices.ContainsFunc(b.group.Masters, b.channels.answersSoon) {
+		t.release()
+	}
+	return t
+}
+
+// expire releases a ticket whose time is over. The round trip may have been measured only since the ticket was drawn.
+func (t *ticket) expire() {
+	var longest time.Duration
+	for _, p := range t.loopPool.group.Masters {
+		longest = max(longest, p.RoundTrip())
+	}
+	lp := t.loopPool.loop
+	if until := t.drawnAt + int64(backend.SilenceShort+longest); lp.now() < until {
+		lp.timers.Set(&t.timer, until)
+		return
+	}
+	t.release()
+}
+
+// release lets requests go on that wait for the ticket. It may be called again.
+func (t *ticket) release() {
+	pool := t.loopPool.pool
+	t.loopPool.loop.timers.Stop(&t.timer)
+	g := &pool.gate
+	g.mu.Lock()
+	t.released = true
+	for len(g.holding) > 0 && g.holding[0].released {
+		g.releasedUpTo.Store(g.holding[0].number)
+		g.holding[0], g.holding = nil, g.holding[1:]
+	}
+	g.mu.Unlock()
+	for _, b := range pool.loopPools {
+		if b.anyGated.Swap(false) {
+			b.loop.net.Post(b.resumeGated)
+		}
+	}
+}
+
+// finish is called when the subscription is in force, or has failed. It may be called again, and for nil.
+func (t *ticket) finish() {
+	if t == nil || t.finished {
+		return
+	}
+	t.finished = true
+	t.release()
+	t.loopPool.pool.gate.unfinished.Add(-1)
+}
+
+// isReliedOn reports whether somebody may take the subscription to be in force: it is finished, or a request has passed it.
+func (t *ticket) isReliedOn() bool {
+	if t.finished {
+		return true
+	}
+	g := &t.loopPool.pool.gate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.passedUpTo >= t.number
+}
+
+// resumeGated serves the clients again that have waited for tickets. Those whose tickets still hold return to the list.
+func (b *loopPool) resumeGated() {
+	for s := range b.gated {
+		if !s.gone {
+			s.conn.Resume()
+		}
+	}
+	clear(b.gated)
+}
+
+// mustAskGate reports whether the client's next request may have to wait for a subscription.
+func (s *session) mustAskGate() bool {
+	return s.pass.awaited != 0 || s.loopPool.pool.gate.unfinished.Load() != 0
+}
+
+// passesGate reports whether loop.request may be served. It ends at the position end, which is not cleared, and the input at inputEnd.
+// If not, the client is served again later.
+func (s *session) passesGate(end, inputEnd uint64) bool {
+	b, pass := s.loopPool, &s.pass
+	if !s.mustAskGate() {
+		pass.clearedUpTo = inputEnd
+		return true
+	}
+	if r := b.ruleOf(s.loop.request.Args); r != nil && r.subscribes && s.txn == nil {
+		return true // requests that come after it would not wait for it while it waits itself
+	}
+
+	g := &b.pool.gate
+	if pass.awaited == 0 || end > pass.awaitedFor {
+		pass.awaited, pass.awaitedFor = g.drawn.Load(), inputEnd
+	}
+	if g.releasedUpTo.Load() < pass.awaited {
+		b.gated[s] = struct{}{}
+		b.anyGated.Store(true)
+		if g.releasedUpTo.Load() < pass.awaited { // else release may have come before anyGated was set
+			return false
+		}
+	}
+	g.mu.Lock()
+	g.passedUpTo = max(g.passedUpTo, pass.awaited)
+	g.mu.Unlock()
+	pass.awaited, pass.clearedUpTo = 0, pass.awaitedFor
+	return true
+}
+
+// beginSubscribe starts the job of SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE. The ticket is drawn at once, because the job begins only after
+// the other requests of this round.
+func (s *session) beginSubscribe(r *rule, args [][]byte) {
+	t := s.pass.own
+	if t == nil {
+		t = s.loopPool.drawTicket()
+	}
+	s.pass.own = nil
+	s.beginRequest(r, args, func(j *job, r *rule, args [][]byte) []byte {
+		defer t.finish()
+		if refusal := j.askForRight(r, args); refusal != nil {
+			return refusal
+		}
+		return j.subscribe(r, args, t)
+	})
+}
+
+// lookAhead is called with input that waits for the client's job. If that is SUBSCRIBE behind UNSUBSCRIBE, which a server would have
+// executed at once, it draws the ticket now. That is how Celery changes from one task's result to the next.
+func (s *session) lookAhead(in []byte) {
+	rules := s.loop.proxy.rules
+	behindUnsubscribe := s.job != nil && int(s.last) < len(rules) && rules[s.last].confirms && !rules[s.last].subscribes
+	if !behindUnsubscribe || s.pass.own != nil {
+		return
+	}
+	var parser resp.Parser
+	if _, ok, _, _ := parser.Next(in, &s.loop.request, &s.loop.limits); !ok { // the error is reported in its turn
+		return
+	}
+	if r := s.loopPool.ruleOf(s.loop.request.Args); r != nil && r.subscribes {
+		s.pass.own = s.loopPool.drawTicket()
+	}
+}
+
+// dropTicket gives up the ticket of lookAhead: the request was refused or is rate-limited, or the client is gone.
+func (s *session) dropTicket() {
+	s.pass.own.finish()
+	s.pass.own = nil
+}

@@ -1,0 +1,180 @@
+//go:build portable
+
+package lab
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"kvorum/client"
+	"kvorum/resp"
+	"kvorum/test/lab/network"
+)
+
+// proxyRoutes are deployments, each with the way of its application through a proxy.
+var proxyRoutes = []string{"sentinel --sync, app-proxy", "cluster --sync, app-proxy", "cluster --sync, proxy-port"}
+
+// proxied is a deployment with keyspace events, whose application uses a proxy.
+type proxied struct {
+	*Lab
+	address string
+}
+
+// deployProxied starts one of proxyRoutes, with a latency between all hosts.
+func (l *Lab) deployProxied(route string, latency time.Duration) *proxied {
+	args, way, _ := strings.Cut(route, ", ")
+	l.Deploy(args+" --no-tls", "notify-keyspace-events Eg$x", "cluster-spread-delay 0", "cluster-spread-first-delay 0")
+	p := &proxied{l, client.Address(l.Hosts[0].Name, ProxyPort)}
+	if way == "app-proxy" {
+		l.StartAppProxy()
+		p.address = appProxyAddress
+	}
+	l.Await(l.Settled)
+	l.linkHosts(network.Link{Latency: latency})
+	for _, h := range l.Hosts {
+		h.SetLink(l.App.Machine, network.Link{Latency: latency})
+	}
+	return p
+}
+
+// dial returns a client of the proxy that has had the replies to some requests.
+func (p *proxied) dial(requests ...string) *client.Conn {
+	p.T.Helper()
+	dialer := p.AppDialer()
+	dialer.Timeout = waitTimeout
+	c, err := dialer.Dial(p.T.Context(), p.address)
+	p.Must(err)
+	p.T.Cleanup(func() { c.Close() })
+	for _, request := range requests {
+		_, err = c.Call(strings.Fields(request)...)
+		p.Must(err)
+	}
+	return c
+}
+
+// say sends a request, and lets it reach the proxy.
+func (p *proxied) say(c *client.Conn, request string) {
+	p.Must(c.Send(resp.AppendCommandStrings(nil, strings.Fields(request)...)))
+	time.Sleep(ms)
+}
+
+// wantNext reads replies or messages with these beginnings; "closed" stands for the end of the connection.
+func (p *proxied) wantNext(c *client.Conn, wanted ...string) {
+	p.T.Helper()
+	for _, want := range wanted {
+		c.SetTimeout(waitTimeout)
+		v, err := c.Read()
+		have := strings.TrimSpace(flatten(v))
+		if client.IsTimeout(err) {
+			have = "nothing"
+		} else if err != nil {
+			have = "closed"
+		}
+		if !strings.HasPrefix(have, want) {
+			p.T.Fatalf("have %s, want %s", have, want)
+		}
+	}
+}
+
+// masterOf returns the master that has a key, as a client of the proxy is told.
+func (p *proxied) masterOf(key string) *Service {
+	p.dial("SET " + key + " 1")
+	return filter(p.Services(Server), func(s *Service) bool {
+		v, err := s.Call("EXISTS", key)
+		return s.IsMaster() && err == nil && v.Int == 1
+	})[0]
+}
+
+// A request does not overtake the SUBSCRIBE of another client, who need not await the confirmation, not even behind UNSUBSCRIBE.
+func TestRequestsWaitForAnEarlierSubscribe(t *testing.T) {
+	runEach(t, proxyRoutes, func(l *Lab, route string) {
+		p := l.deployProxied(route, 10*ms)
+		subscriber := p.dial()
+		for i := range 6 { // the publishers are on several event loops
+			channel := fmt.Sprint("result", i)
+			publisher := p.dial("PUBLISH " + channel + " early")
+			time.Sleep(time.Second)
+			if i > 0 {
+				p.say(subscriber, "UNSUBSCRIBE")
+			}
+			p.say(subscriber, "SUBSCRIBE "+channel)
+			p.say(publisher, "PUBLISH "+channel+" done")
+			if i > 0 {
+				p.wantNext(subscriber, "unsubscribe")
+			}
+			p.wantNext(subscriber, "subscribe "+channel, "message "+channel+" done")
+		}
+	})
+}
+
+// Clients that subscribe all the time, or behind a blocking command, or at a master that hangs, hold other clients up only briefly.
+func TestWaitForASubscribeIsBounded(t *testing.T) {
+	Run(t, func(l *Lab) {
+		const roundTrip = 10 * ms
+		p := l.deployProxied("cluster --sync, app-proxy", roundTrip/2)
+		hanging := p.masterOf("{a}")
+		reader := p.dial("GET {b}")
+		wantReadWithin := func(limit time.Duration, while string) {
+			began := time.Now()
+			_, err := reader.Call("GET", "{b}")
+			if took := time.Since(began); err != nil || took > limit+roundTrip*3/2 {
+				l.Errorf("%s a read takes %v, with error %v", while, took, err)
+			}
+		}
+		p.dial("SUBSCRIBE first")
+
+		blocked := p.dial()
+		p.say(blocked, "BLPOP {b}list 0")
+		p.say(blocked, "SUBSCRIBE blocked")
+		wantReadWithin(0, "behind a blocked subscriber")
+
+		restless := []*client.Conn{p.dial(), p.dial()}
+		for i := range 20 {
+			p.say(restless[i%2], fmt.Sprint("SUBSCRIBE restless", i))
+		}
+		wantReadWithin(2*roundTrip, "among subscribers") // one is for the permission
+		time.Sleep(time.Second)
+
+		late, later := p.dial(), p.dial()
+		hanging.SetPaused(true)
+		p.say(late, "SUBSCRIBE __keyevent@0__:del")
+		wantReadWithin(250*ms+roundTrip, "when a master begins to hang")
+		time.Sleep(600 * ms)
+		p.say(later, "SUBSCRIBE news")
+		wantReadWithin(2*roundTrip, "while a master hangs")
+		hanging.SetPaused(false)
+		p.wantNext(late, "closed")
+		p.wantNext(later, "subscribe news")
+	})
+}
+
+// A crash disconnects the subscribers whose messages only that master had, and they can subscribe again at once.
+func TestCrashDisconnectsThoseWhoMayMissMessages(t *testing.T) {
+	runEach(t, proxyRoutes, func(l *Lab, route string) {
+		p := l.deployProxied(route, ms)
+		lost, kept := "{a}", "{b}"
+		if p.masterOf(lost).Host == l.Hosts[0] { // that one has the proxy port
+			lost, kept = kept, lost
+		}
+		crashing := p.masterOf(lost)
+		events, shard := p.dial("PSUBSCRIBE __keyevent@*:del"), p.dial("SSUBSCRIBE "+lost)
+		otherShard, plain := p.dial("SSUBSCRIBE "+kept), p.dial("SUBSCRIBE "+lost)
+		Kill(crashing)
+		p.wantNext(events, "closed")
+		p.wantNext(shard, "closed")
+		began := time.Now()
+		if l.isClustered() {
+			p.dial("SUBSCRIBE again")
+			if took := time.Since(began); took > 100*ms {
+				l.Errorf("a new subscription takes %v", took)
+			}
+			p.dial("SPUBLISH "+kept+" on", "PUBLISH "+lost+" on")
+			p.wantNext(otherShard, "smessage "+kept+" on")
+			p.wantNext(plain, "message "+lost+" on")
+		} else {
+			p.wantNext(plain, "closed")
+		}
+	})
+}
