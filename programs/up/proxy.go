@@ -28,6 +28,8 @@ const (
 
 	// proxyTimeout is how long a request waits for a master: longer than a failover takes, or the restart of a killed node.
 	proxyTimeout = 30 * time.Second
+	// syncProxyTimeout also outlasts min-sync-restart-wait, which follows such a restart while another member is down.
+	syncProxyTimeout = time.Minute
 )
 
 // masterProxy is the proxy behind the address that follows the master.
@@ -96,6 +98,9 @@ func (r *run) proxyPool(port, master int) (proxy.PoolOptions, error) {
 		Clients:        proxy.ClientOptions{ServerUsers: true, CheckEachLogin: true},
 		Access:         proxy.Access{TLS: trust, Password: r.nodeAt(master).health.accepted},
 		SentinelAccess: proxy.Access{TLS: trust, Password: r.sentinelPassword()},
+	}
+	if r.d.Sync {
+		o.Timeout = syncProxyTimeout
 	}
 	for _, n := range r.nodes {
 		if n.role == isSentinel {
