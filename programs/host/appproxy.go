@@ -32,8 +32,10 @@ func (p *project) writeAppProxy(dir directory, r root, out io.Writer) (changed b
 
 	// client_auth: servers would need ACL DRYRUN, which app may not run.
 	var users text
-	users.line("user default off")
-	users.user("app", p.Passwords.App, "&* "+appRules)
+	if p.appUser() != defaultUser {
+		users.line("user default off")
+	}
+	users.user(p.appUser(), p.Passwords.App, "&* "+appRules)
 
 	var pool text
 	pool.line("# The proxy of %s on an application host, run by %s. Your changes survive kvorum init.", p.Name, s.unit())
@@ -43,11 +45,11 @@ func (p *project) writeAppProxy(dir directory, r root, out io.Writer) (changed b
 	} else {
 		pool.line("  servers: [\"%s:1 %s\"]", p.addresses(p.Port)[0], p.Name)
 		pool.line("  sentinels: %q", strings.Join(p.seeds(), " "))
-		pool.line("  sentinel_user: app\n  sentinel_auth: %q", p.Passwords.App)
+		pool.line("  sentinel_user: %s\n  sentinel_auth: %q", p.appUser(), p.Passwords.App)
 	}
 	pool.line("  # Requests wait for a failover.\n  timeout: 15000\n  lost_replies: close")
-	pool.line("  # Clients authenticate here, so also during a failover. The servers' permissions for app apply as well.")
-	pool.line("  aclfile: %s\n  redis_user: app\n  redis_auth: %q", r.etc(usersFile), p.Passwords.App)
+	pool.line("  # Clients authenticate here, so also during a failover. The servers' permissions for %s apply as well.", p.appUser())
+	pool.line("  aclfile: %s\n  redis_user: %s\n  redis_auth: %q", r.etc(usersFile), p.appUser(), p.Passwords.App)
 
 	var fixed []file
 	if p.TLS {

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -58,7 +59,18 @@ type deployment struct {
 
 	Defaults []laterDefault `json:"defaults,omitempty"`
 	DataDir  string         `json:"dataDir,omitempty"` // "" for defaultDataDir
+
+	AppUser   string `json:"appUser,omitempty"`   // "" for usualAppUser
+	Databases int    `json:"databases,omitempty"` // of a cluster; 0 for one
 }
+
+// The names that the applications' user can have. A client that sends only a password logs in as the second.
+const (
+	usualAppUser = "app"
+	defaultUser  = "default"
+)
+
+func (d *deployment) appUser() string { return cmp.Or(d.AppUser, usualAppUser) }
 
 // member is a host of a deployment.
 type member struct {

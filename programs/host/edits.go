@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strconv"
 
 	"kvorum/base/usage"
 )
@@ -67,6 +68,10 @@ func (p *project) projectFlaws(dir directory) (flaws []flaw) {
 	}
 	check("maxmemory", p.MaxMemory, setMaxMemory, accepted["maxmemory"] == p.MaxMemory)
 	check("dataDir", p.DataDir, setDataDir, accepted["dataDir"] == p.DataDir)
+	check("appUser", p.AppUser, setAppUser, false)
+	if p.Databases != 0 {
+		check("databases", strconv.Itoa(p.Databases), setDatabases, false)
+	}
 	check("repository", p.Backup.Repository, setBackup, accepted["backup repository"] == p.Backup.Repository)
 	for _, n := range p.CertNames {
 		check("certNames", n.Name, addCertNames, true) // they are in no revision

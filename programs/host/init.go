@@ -150,7 +150,7 @@ func (p *project) applyAll(dir directory, o *initOptions, before *deployment, ou
 func (p *project) writeTop(dir directory, fixed []file, out io.Writer) error {
 	connections := []file{
 		{connectionFile, p.connection("admin", p.Passwords.Admin, authorityCert)},
-		{appConnectionFile, p.connection("app", p.Passwords.App, authorityCert)},
+		{appConnectionFile, p.connection(p.appUser(), p.Passwords.App, authorityCert)},
 	}
 	if p.hasDefault(monitorUser) {
 		connections = append(connections, p.monitorConnection())
@@ -194,7 +194,7 @@ func openProject(dir directory, o *initOptions) (p *project, isNew bool, err err
 	p.deployment = deployment{Name: filepath.Base(absolute(dir.path)), ID: rand.Text(), Kind: o.kind, Port: cmp.Or(o.port, defaultPort), TLS: !o.noTLS}
 	p.chooseMode(o)
 	p.Defaults = slices.Clone(laterDefaults)
-	p.DataDir = o.dataDir
+	p.DataDir, p.AppUser, p.Databases = o.dataDir, o.appUser, o.databases
 	p.Passwords = passwords{Admin: rand.Text(), App: rand.Text(), Replication: rand.Text(), Sentinel: rand.Text(), Proxy: rand.Text()}
 	return p, true, nil
 }
@@ -258,6 +258,10 @@ func (p *project) allows(o *initOptions) error {
 		return fixed("change its --port")
 	case o.dataDir != "" && o.dataDir != p.dataDir():
 		return fixed("change its --data-dir")
+	case o.appUser != "" && o.appUser != p.appUser():
+		return fixed("change its --app-user")
+	case o.databases != 0 && o.databases != max(1, p.Databases):
+		return fixed("change its --databases")
 	case hasSites && (o.sync && !p.Sync || slices.ContainsFunc(o.remove, func(host string) bool { return p.index(host) >= 0 })):
 		return errors.New("with a standby site, kvorum init can neither turn on --sync nor remove a host. A host can be replaced under its own name")
 	case o.async && p.Sync:

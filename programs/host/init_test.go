@@ -68,6 +68,9 @@ func TestBadOptionsWriteNothing(t *testing.T) {
 		"cluster --hosts a,b,c --renew":                  "earlier",
 		"cluster --hosts d,b,c --remove a":               "there is none at " + dir,
 		"cluster --hosts a,b,c --sync --async":           "exclude each other",
+		"cluster --hosts a,b,c --app-user admin":         "app or default",
+		"cluster --hosts a,b,c --databases 5000":         "between 1 and 4096",
+		"sentinel --hosts a,b,c --databases 4":           "for a cluster",
 		"cluster --hosts a b c":                          "commas",
 		"cluster --host a,b,c":                           "--help",
 		"cluster --hosts a,b,c --certs nowhere":          "nowhere",
@@ -94,7 +97,7 @@ func TestInitAgainKeepsSecretsAndEdits(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(dir, conf), []byte(contents(t, dir)[conf]+"hz 20\n"), 0))
 	before := contents(t, dir)
 	runInit(t, dir, "sentinel --hosts c,b,a", "")
-	for _, args := range []string{"cluster", "sentinel --no-tls", "sentinel --port 7000", "sentinel --data-dir /srv", "sentinel --hosts a,b,d"} {
+	for _, args := range []string{"cluster", "sentinel --no-tls", "sentinel --port 7000", "sentinel --app-user default", "sentinel --data-dir /srv", "sentinel --hosts a,b,d"} {
 		runInit(t, dir, args, "cannot")
 	}
 	if !maps.Equal(before, contents(t, dir)) {

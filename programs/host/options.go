@@ -31,6 +31,8 @@ type initOptions struct {
 
 	adopt, decline []laterDefault
 	dataDir        string
+	appUser        string
+	databases      int
 	certNames      []certName
 	lookup         resolve.LookupFunc // finds the addresses for certificates; nil finds none
 
@@ -88,6 +90,8 @@ func initGroups() []usage.Group[initOptions] {
 			option("--maxmemory", "SIZE", "memory limit of each data server, such as 4gb (none)", setMaxMemory),
 			option("--port", "PORT", "the first client port; all other ports move with it (6379)", func(o *initOptions, v string) error { return setCount(&o.port, v) }),
 			option("--data-dir", "DIR", "where the hosts of a new deployment keep their data ("+defaultDataDir+")", setDataDir),
+			option("--app-user", "NAME", "the applications' user in a new deployment: default for clients that send only a password (app)", setAppUser),
+			option("--databases", "N", "databases of a new cluster (1)", setDatabases),
 			option("--adopt-defaults", "", "give an existing deployment the newer defaults that init lists", usage.Flag(func(o *initOptions) { o.adoptDefaults = true })),
 			option("--decline", "NAME,...", "do without these newer defaults, from now on", func(o *initOptions, v string) error { return addDefaults(&o.decline, v) }),
 			option("--adopt", "NAME,...", "adopt these newer defaults, even if they were declined", func(o *initOptions, v string) error { return addDefaults(&o.adopt, v) }),
@@ -179,6 +183,22 @@ func setMaxMemory(o *initOptions, size string) error {
 		return &usage.BadValue{Problem: "must be a size such as 512mb or 4gb, or 0 for no limit"}
 	}
 	o.maxMemory = size
+	return nil
+}
+
+func setAppUser(o *initOptions, name string) error {
+	if name != usualAppUser && name != defaultUser {
+		return &usage.BadValue{Problem: "must be app or default"}
+	}
+	o.appUser = name
+	return nil
+}
+
+func setDatabases(o *initOptions, count string) error {
+	directive, _ := config.Lookup(databasesDirective)
+	if setCount(&o.databases, count) != nil || uint64(o.databases) > directive.Max {
+		return &usage.BadValue{Problem: fmt.Sprintf("must be between 1 and %d", directive.Max)}
+	}
 	return nil
 }
 
@@ -300,6 +320,8 @@ func parseInit(args []string) (*initOptions, error) {
 		return nil, errors.New("--rotate-ca creates a CA, and --certs brings your own: give one of them")
 	case o.shards != 0 && o.kind == monitored:
 		return nil, errors.New("--shards is for a cluster")
+	case o.databases != 0 && o.kind == monitored:
+		return nil, errors.New("--databases is for a cluster. With Sentinels, the servers have 16")
 	case o.noTLS && (o.renew || o.certs != ""):
 		return nil, errors.New("--no-tls excludes --certs and --renew")
 	}

@@ -18,10 +18,10 @@ type grant struct {
 
 var grants = []grant{
 	{clustered, dataServer, "replication", addedClusterRules},
-	{clustered, dataServer, "app", addedAppRules},
-	{monitored, dataServer, "app", addedAppRules + addedAppSelector},
+	{clustered, dataServer, usualAppUser, addedAppRules},
+	{monitored, dataServer, usualAppUser, addedAppRules + addedAppSelector},
 	{monitored, sentinel, "replication", ""},
-	{monitored, sentinel, "app", addedDiscoveryRules},
+	{monitored, sentinel, usualAppUser, addedDiscoveryRules},
 	{monitored, sentinel, "proxy", addedDiscoveryRules},
 	{clustered, dataServer, "monitor", ""},
 	{monitored, dataServer, "monitor", ""},
@@ -35,6 +35,9 @@ func (s *session) grantMissing(own service) {
 	for _, g := range grants {
 		if g.kind != s.Kind || g.program != own.program {
 			continue
+		}
+		if g.user == usualAppUser {
+			g.user = s.appUser()
 		}
 		if err := s.grant(own, g); err != nil {
 			s.say("Warning: the user %s of %s may lack permissions: %v", g.user, own.unit(), err)

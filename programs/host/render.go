@@ -36,6 +36,8 @@ const (
 	addedAppSelector = " (&* +psubscribe)"
 )
 
+const databasesDirective = "cluster-databases"
+
 // text is a file that is being written.
 type text struct{ strings.Builder }
 
@@ -102,7 +104,10 @@ func (r renderer) listener(t *text, s service) {
 	} else {
 		t.line("\n# No TLS.\nport %d", s.port)
 	}
-	t.line("\n# Users, with the SHA-256 hashes of their passwords.\nuser default off")
+	t.line("\n# Users, with the SHA-256 hashes of their passwords.")
+	if r.appUser() != defaultUser || s.program == witnessServer {
+		t.line("user default off")
+	}
 	t.user("admin", r.Passwords.Admin, adminRules)
 	r.monitor(t, s)
 }
@@ -110,10 +115,10 @@ func (r renderer) listener(t *text, s service) {
 func (r renderer) server(t *text, s service) {
 	r.listener(t, s)
 	if r.Kind == clustered {
-		t.user("app", r.Passwords.App, "&* "+appRules)
+		t.user(r.appUser(), r.Passwords.App, "&* "+appRules)
 		t.user("replication", r.Passwords.Replication, replicationRules+clusterRules+addedClusterRules)
 	} else {
-		t.user("app", r.Passwords.App, appChannels+" "+appRules+addedAppSelector)
+		t.user(r.appUser(), r.Passwords.App, appChannels+" "+appRules+addedAppSelector)
 		t.user("replication", r.Passwords.Replication, replicationRules)
 		t.user("sentinel", r.Passwords.Sentinel, sentinelRules)
 		t.user("proxy", r.Passwords.Proxy, proxyRules)
@@ -144,6 +149,9 @@ func (r renderer) clusterNode(t *text, s service) {
 		t.line("# Unless a host keeps failing, 5 stable seconds are enough.\ncluster-spread-first-delay 5")
 	}
 	t.line("cluster-physical-host %s", s.host)
+	if r.Databases > 1 {
+		t.line("%s %d", databasesDirective, r.Databases)
+	}
 	if r.hasSites() {
 		t.line("cluster-site %s", r.siteName(r.host.Second))
 	}
@@ -162,7 +170,7 @@ func (r renderer) clusterNode(t *text, s service) {
 
 func (r renderer) sentinel(t *text, s service) {
 	r.listener(t, s)
-	t.user("app", r.Passwords.App, discoveryRules)
+	t.user(r.appUser(), r.Passwords.App, discoveryRules)
 	t.user("proxy", r.Passwords.Proxy, discoveryRules)
 	t.user("sentinel", r.Passwords.Sentinel, peerRules)
 	t.user("replication", r.Passwords.Replication, handoverRules)
