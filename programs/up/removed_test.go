@@ -131,3 +131,17 @@ func TestPlansNameTheLimitsOfUp(t *testing.T) {
 	wantReply(t, ask(t, port+2, "REPLICAOF", "127.0.0.1", strconv.Itoa(port)), "OK")
 	awaitPlan(t, p, act.Request{Action: "failover", Group: addressOf(port), To: addressOf(port + 2)}, "risk.endpoint")
 }
+
+// The dashboard removes a member only without min-sync-replicas: REPLICAOF NO ONE would make it the master of its group.
+func TestRemovedMemberLeavesTheMasterInPlace(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 3), t.TempDir()
+	args := []string{"replication", "--port", strconv.Itoa(port), "--dir", dir}
+	p := started(t, append(args, longSyncTimeout...)...)
+	wantReply(t, ask(t, port+2, "CONFIG", "SET", "min-sync-replicas", "0"), "OK")
+	remove(t, p, port+2, "step.detach")
+	p.await(fmt.Sprint(port+2, " was removed"))
+	awaitWritesAt(t, following(t, p, port), port)
+	p.stop()
+	awaitWritesAt(t, following(t, started(t, args...), port), port)
+}
