@@ -49,15 +49,16 @@ type blockRequest struct {
 // reply is a null array. The handler has changed nothing and replied nothing. The next call gets
 // the Args that are set at this moment: a handler that has replaced the client's Args puts them
 // back after Block. In transactions, and for commands that no client has sent, nothing may block:
-// there Block calls instead, which replies at once.
+// there Block calls instead, which replies at once, and reports false.
 //
 // When the handler is called again, only some of the keys may be locked: see Holds.
-func (c *Ctx) Block(from, to int, untilMs int64, instead func(w *resp.Writer)) {
+func (c *Ctx) Block(from, to int, untilMs int64, instead func(w *resp.Writer)) (blocks bool) {
 	if !c.Serving && c.Sess.Flags&(InExec|Internal) != 0 {
 		instead(c.W)
-		return
+		return false
 	}
 	c.Retry.block = blockRequest{true, from, to, untilMs, 0, c.Args}
+	return true
 }
 
 // BlockAgainAt follows Block for a request that time alone may let go on: its handler is also called

@@ -115,6 +115,7 @@ func await(c *command.Ctx, a *command.AckWait, untilMs int64) {
 		a.Reply(c.W, local, replicas)
 		return
 	}
-	c.Sess.Acks = a
-	c.Block(0, 0, untilMs, func(w *resp.Writer) { a.Reply(w, local, replicas) })
+	if c.Block(0, 0, untilMs, func(w *resp.Writer) { a.Reply(w, local, replicas) }) {
+		c.Sess.Acks = a
+	}
 }

@@ -59,3 +59,17 @@ func TestOnlyWaitAOFStartsAnFsync(t *testing.T) {
 		}
 	})
 }
+
+// WAIT does not block inside a transaction, and leaves nothing that would answer the client's next blocking command.
+func TestWaitInATransactionDoesNotEndALaterWait(t *testing.T) {
+	Run(t, func(l *Lab) {
+		l.Deploy("sentinel --async --no-tls")
+		master := l.masterHost().Masters()[0]
+		for _, command := range []string{"SET key value", "MULTI", "WAIT 3 0", "EXEC"} {
+			master.ask(command)
+		}
+		if reply := master.Must("BLPOP", "jobs", "1"); !reply.Null {
+			l.Errorf("BLPOP has got %s", reply.Text())
+		}
+	})
+}
