@@ -19,11 +19,11 @@ func (c *Ctx) IsType(e keyspace.Entry, t object.Type) bool {
 // Remove deletes a key whose value has become empty, and publishes the event. The caller counts the
 // change in Dirty.
 //
-// The removal of a copy is no event: the key lives on, and the node that serves its slot says what becomes of it. Replicas know a copy
-// by its hidden slot.
+// The removal of a copy is no event: the key lives on, and the node that serves its slot says what becomes of it. The engine drops all events
+// of hidden slots, by which replicas know a copy.
 func (c *Ctx) Remove(k keyspace.Key, e keyspace.Entry) {
 	c.DB.Delete(k, e)
-	if c.NotifyMask&NotifyGeneric != 0 && c.Sess.Flags&RemovesCopies == 0 && !c.KS.Hides(k.Hash) {
+	if c.NotifyMask&NotifyGeneric != 0 && c.Sess.Flags&RemovesCopies == 0 {
 		c.Notify(NotifyGeneric, "del", k.Bytes)
 	}
 }

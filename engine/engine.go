@@ -194,6 +194,7 @@ func New(ks *keyspace.Keyspace, table *command.Table, c clock.Clock, hooks Hooks
 	e := &Engine{KS: ks, Table: table, Feed: feed.New(0, feedWindow), clock: c, hooks: hooks}
 	e.gate.Init()
 	e.KeyPositions.feed = e.Feed
+	ks.IsGivenAway = e.isGivenAway
 	e.Register = tally.NewRegister(len(table.Specs()))
 	e.Functions = script.NewFunctions(command.RedisVersion, command.RedisVersionNumber)
 	e.Users = acl.New(table.ForRules())

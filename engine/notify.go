@@ -26,7 +26,7 @@ type eventPublisher struct {
 // key, so that events come in the order of the data. key is borrowed.
 func (p *eventPublisher) publish(_ uint32, event string, key []byte, db int) {
 	bus := p.ctx.Bus
-	if bus.Idle() {
+	if bus.Idle() || p.isCopy(key) {
 		return
 	}
 	p.text = append(p.text[:0], event...)
@@ -45,6 +45,13 @@ func (p *eventPublisher) publish(_ uint32, event string, key []byte, db int) {
 	if cap(p.channel) > channelKept {
 		p.channel = nil
 	}
+}
+
+// isCopy reports whether a key is in a hidden slot: one that is being imported, or has been given away. The node that serves the slot
+// publishes its events.
+func (p *eventPublisher) isCopy(key []byte) bool {
+	ks := p.ctx.KS
+	return ks.Hidden() != nil && ks.Hides(ks.Key(key).Hash)
 }
 
 // publishFields publishes an event of a hash on the channels of Redis 8.8 that name its fields. In their messages a name is

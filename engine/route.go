@@ -45,6 +45,17 @@ func (e *Engine) viewChanged(old, v *cluster.View) {
 	}
 }
 
+// isGivenAway reports whether this master is handing a slot over, or another one has it. The target of a migration has its copies by
+// then, and would publish the expiry of a key a second time.
+func (e *Engine) isGivenAway(s int) bool {
+	v := e.view.Load()
+	if v == nil || v.Replica || v.Importing[s] != nil {
+		return false
+	}
+	owner := v.Owner(s)
+	return v.Held != nil && v.Held.Has(s) || owner != nil && owner != v.Self
+}
+
 func isNewer(v, old *cluster.View) bool {
 	return v.Number > old.Number || v.Number == old.Number && v.Holds > old.Holds
 }

@@ -56,6 +56,30 @@ func newLeased(t *testing.T, hand *clock.Manual, more ...[]*command.Spec) *engin
 	return s
 }
 
+// From the pause of a slot migration on, the keys expire at the target, or here if the migration fails.
+func TestKeysOfASlotThatIsHandedOverDoNotExpire(t *testing.T) {
+	hand := clock.NewManual(enginetest.StartMs)
+	s := enginetest.NewNodeAt(t, hand.Clock(), all.Families()...)
+	s.Do("SET", "b", "v", "PX", "10")
+	w := s.Engine.NewWorker()
+	defer w.Close()
+
+	var leaving slot.Set
+	leaving.Add(slotB)
+	own, lost, clk := viewOf(t, "0-16383", ""), viewOf(t, "", "0-16383"), hand.Clock()
+	for i, v := range []*cluster.View{own.Hold(&leaving, 1), lost.Hold(nil, 2), own.Hold(nil, 3)} {
+		v.Number = uint64(i + 1)
+		s.SetView(v)
+		for range 10 {
+			hand.Advance(100)
+			w.Tick(clk.MonoNs())
+		}
+		if expired := s.Totals().Stats.ExpiredKeys > 0; expired != (i == 2) {
+			t.Fatalf("with view %d, the key has expired: %v", i, expired)
+		}
+	}
+}
+
 // A node serves its slots for as long as it may, whatever happens to the time of its machine.
 func TestSlotsAreServedForTheirTime(t *testing.T) {
 	const unixMs = 1_700_000_000_000

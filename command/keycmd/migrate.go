@@ -456,6 +456,19 @@ func (m *migration) doubt(c *command.Ctx) {
 	}
 }
 
+// leavesWithItsSlot reports whether a key that MIGRATE sends stays in the cluster. Neither its removal nor its arrival is an event then.
+//
+// COMPAT: cluster-move-events: Redis publishes del at the source, and restore at the target.
+func leavesWithItsSlot(c *command.Ctx, k keyspace.Key) bool {
+	return c.InCluster() && c.Host.Cluster.View().Migrating[keyspace.SlotOf(k.Hash)] != nil
+}
+
+// arrivesWithItsSlot is leavesWithItsSlot for RESTORE at the target.
+func arrivesWithItsSlot(c *command.Ctx, k keyspace.Key) bool {
+	isFromNode := c.Spec.Flags&command.Asking != 0 && c.Sess.Flags&command.Internal == 0
+	return isFromNode && c.InCluster() && c.Host.Cluster.View().Importing[keyspace.SlotOf(k.Hash)] != nil
+}
+
 // remove deletes the keys that the target has taken.
 func (m *migration) remove(c *command.Ctx) {
 	if len(m.taken) == 0 {
@@ -464,7 +477,11 @@ func (m *migration) remove(c *command.Ctx) {
 	del := append(make([][]byte, 0, len(m.taken)+1), delName)
 	for _, k := range m.taken {
 		if e := c.DB.Find(k); e.OK() { // absent if it was named twice
-			c.Remove(k, e)
+			if leavesWithItsSlot(c, k) {
+				c.DB.Delete(k, e)
+			} else {
+				c.Remove(k, e)
+			}
 			c.Dirty++
 			del = append(del, k.Bytes)
 		}

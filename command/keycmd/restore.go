@@ -126,9 +126,11 @@ func restore(c *command.Ctx) {
 		e = c.DB.SetExpire(k, e, expiry)
 	}
 	c.DB.ScheduleFields(k, e.Rec)
-	c.Notify(command.NotifyNew, "new", k.Bytes)
-	c.Notify(command.NotifyGeneric, "restore", k.Bytes)
-	c.NotifyReplaced(c.DB.Index(), k.Bytes, was, e.Type())
+	if !arrivesWithItsSlot(c, k) {
+		c.Notify(command.NotifyNew, "new", k.Bytes)
+		c.Notify(command.NotifyGeneric, "restore", k.Bytes)
+		c.NotifyReplaced(c.DB.Index(), k.Bytes, was, e.Type())
+	}
 	c.Dirty++
 	if relative := ttl > 0 && !o.absolute; relative || portable != nil {
 		feedRestore(c, relative, expiry, portable)

@@ -291,7 +291,7 @@ func (db *DB) fireKey(k Key, h mem.Handle, nowMs int64) bool {
 	expiry := object.Expiry(h)
 	tick := tickOf(expiry)
 	if nowMs > expiry {
-		if !db.ks.Pins.Has(k) && !db.ks.Hides(k.Hash) {
+		if !db.ks.defersExpiry(k) {
 			return true
 		}
 		tick = tickOf(nowMs) + pinnedTicks

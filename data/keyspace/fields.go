@@ -63,7 +63,7 @@ func (db *DB) fireFields(k Key, h mem.Handle, nowMs int64) bool {
 	switch {
 	case expiry < 0 || nowMs <= expiry:
 		db.RescheduleFields(k, h)
-	case db.ks.Pins.Has(k), db.ks.Hides(k.Hash):
+	case db.ks.defersExpiry(k):
 		db.addTimer(k, h, FieldsExpired, expiry, tickOf(nowMs)+pinnedTicks)
 	default:
 		return true

@@ -41,6 +41,11 @@ func (ks *Keyspace) Hides(hash uint64) bool {
 	return h != nil && h.Has(SlotOf(hash))
 }
 
+// defersExpiry reports whether the timers of a key must not remove anything now.
+func (ks *Keyspace) defersExpiry(k Key) bool {
+	return ks.Pins.Has(k) || ks.Hides(k.Hash) || ks.IsGivenAway != nil && ks.IsGivenAway(SlotOf(k.Hash))
+}
+
 // hidesTable reports whether the keys of table i are hidden.
 func (ks *Keyspace) hidesTable(i int) bool {
 	h := ks.hidden.Load()

@@ -113,6 +113,9 @@ type Keyspace struct {
 	parts     map[mem.Handle]*part // by the handle of their cut; guarded by partMu
 
 	compression compression
+
+	// IsGivenAway, if not nil, reports whether another node lets the keys of a slot expire, although it is not hidden yet. Any goroutine.
+	IsGivenAway func(slot int) bool
 }
 
 // DB is one database. Its data move to another DB with SwapDB.

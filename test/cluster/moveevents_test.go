@@ -7,7 +7,7 @@ import (
 	texts "kvorum/test/talk"
 )
 
-var withEvents = []string{"--notify-keyspace-events", "Eg", "--enable-debug-command", "yes", "--cluster-allow-replica-migration", "no"}
+var withEvents = []string{"--notify-keyspace-events", "Eg$", "--enable-debug-command", "yes", "--cluster-allow-replica-migration", "no"}
 
 func clientOf(t *testing.T, n *Node) texts.Client {
 	t.Helper()
@@ -19,21 +19,21 @@ func clientOf(t *testing.T, n *Node) texts.Client {
 	return texts.Client{Conn: conn, T: t}
 }
 
-// watchDeletions returns a function that checks which keys a node has published del for since its last call.
-func watchDeletions(t *testing.T, n *Node) func(keys ...string) {
-	c := clientOf(t, n)
-	c.Ask("SUBSCRIBE __keyevent@0__:del")
+// watchEvent returns a function that checks which keys a node has published an event for since its last call.
+func watchEvent(t *testing.T, n *Node, event string) func(keys ...string) {
+	c, channel := clientOf(t, n), "__keyevent@0__:"+event
+	c.Ask("SUBSCRIBE " + channel)
 	return func(keys ...string) {
 		t.Helper()
-		n.Must("PUBLISH", "__keyevent@0__:del", "end")
+		n.Must("PUBLISH", channel, "end")
 		for _, key := range keys {
-			c.WantNext("[message __keyevent@0__:del " + key + "]")
+			c.WantNext("[message " + channel + " " + key + "]")
 		}
-		c.WantNext("[message __keyevent@0__:del end]")
+		c.WantNext("[message " + channel + " end]")
 	}
 }
 
-// Keys that have moved atomically still exist. Their tracking clients are told, because the source no longer sees the changes.
+// Keys that have moved still exist, and are not new. Their tracking clients are told, because the source no longer sees the changes.
 func TestMovedKeysAreNotPublishedAsDeleted(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "kk", "k", withEvents...)
@@ -45,7 +45,8 @@ func TestMovedKeysAreNotPublishedAsDeleted(t *testing.T) {
 	tracker.Ask("HELLO 3")
 	tracker.Want("CLIENT TRACKING ON", "OK")
 	tracker.Want("GET {06S}0", "0")
-	atMaster, atReplica := watchDeletions(t, from), watchDeletions(t, replica)
+	atMaster, atReplica := watchEvent(t, from, "del"), watchEvent(t, replica, "del")
+	set, restored := watchEvent(t, to, "set"), watchEvent(t, to, "restore")
 
 	moveSlots(t, from, to)
 	awaitMove(t, c, from, "success")
@@ -56,7 +57,9 @@ func TestMovedKeysAreNotPublishedAsDeleted(t *testing.T) {
 	from.Must("MIGRATE", to.Host, strconv.Itoa(to.Port), "{b}1", "0", "60000")
 	from.Must("CLUSTER", "FLUSHSLOT", "3300")
 	awaitSizes(c, "", from, replica)
-	atMaster("{b}0", "{b}1", "{b}2")
+	atMaster("{b}0", "{b}2")
+	set()
+	restored()
 	atReplica("{b}0", "{b}1", "{b}2")
 }
 
@@ -66,7 +69,7 @@ func TestKeysOfAClaimedSlotAreNotPublishedAsDeleted(t *testing.T) {
 	c := Start(t, "kk", "", withEvents...)
 	from, to := c.Masters[0], c.Masters[1]
 	from.Must("SET", "{b}0", "v")
-	deleted := watchDeletions(t, from)
+	deleted := watchEvent(t, from, "del")
 	converse(t, to, `
 		CLUSTER SETSLOT 3300 IMPORTING `+from.ID+` => +OK
 		ASKING => +OK
