@@ -3,6 +3,7 @@ package command
 import (
 	"kvorum/data/keyspace"
 	"kvorum/data/object"
+	"kvorum/pubsub"
 )
 
 // Classes of keyspace events, as in notify-keyspace-events.
@@ -91,4 +92,21 @@ func (c *Ctx) NotifyReplaced(db int, key []byte, was Former, now object.Type) {
 	if was.kind != now {
 		c.NotifyIn(db, NotifyTypeChanged, "type_changed", key)
 	}
+}
+
+// MessagesFrom returns where the messages and events of the running command begin.
+func (c *Ctx) MessagesFrom() pubsub.From {
+	movesKeys := c.Spec != nil && (c.Spec.Name == "migrate" || c.Spec.Name == "restore-asking") && c.InCluster()
+	if movesKeys || c.Sess != nil && c.Sess.Flags&(MasterLink|RemovesCopies) != 0 {
+		return pubsub.Elsewhere
+	}
+	return pubsub.Here
+}
+
+// Subscriber returns the session's subscriber; nil for a session that cannot get messages.
+func (s *Session) Subscriber() *pubsub.Subscriber {
+	if s.Sub == nil && s.Inbox != nil {
+		s.Sub = pubsub.NewSubscriber(s.Peer.Owner(), s.Inbox, s.Proto)
+	}
+	return s.Sub
 }

@@ -30,14 +30,14 @@ func (p *eventPublisher) publish(_ uint32, event string, key []byte, db int) {
 		return
 	}
 	p.text = append(p.text[:0], event...)
-	mask := p.ctx.NotifyMask
+	mask, from := p.ctx.NotifyMask, p.ctx.MessagesFrom()
 	if mask&command.NotifyKeyspace != 0 {
 		p.channel = append(appendEventName(p.channel[:0], keyspacePrefix, db), key...)
-		bus.Publish(p.channel, p.text)
+		bus.PublishFrom(from, p.channel, p.text)
 	}
 	if mask&command.NotifyKeyevent != 0 {
 		p.channel = append(appendEventName(p.channel[:0], keyeventPrefix, db), event...)
-		bus.Publish(p.channel, key)
+		bus.PublishFrom(from, p.channel, key)
 	}
 	if len(p.ctx.EventFields) > 0 {
 		p.publishFields(event, key, db)
@@ -57,7 +57,7 @@ func (p *eventPublisher) isCopy(key []byte) bool {
 // publishFields publishes an event of a hash on the channels of Redis 8.8 that name its fields. In their messages a name is
 // LENGTH:BYTES, and names are separated by commas.
 func (p *eventPublisher) publishFields(event string, key []byte, db int) {
-	bus, mask := p.ctx.Bus, p.ctx.NotifyMask
+	bus, mask, from := p.ctx.Bus, p.ctx.NotifyMask, p.ctx.MessagesFrom()
 	var fields []byte
 	for i, f := range p.ctx.EventFields {
 		if i > 0 {
@@ -68,21 +68,21 @@ func (p *eventPublisher) publishFields(event string, key []byte, db int) {
 	bar := []byte{'|'}
 	if mask&command.NotifySubkeyspace != 0 {
 		p.channel = append(appendEventName(p.channel[:0], "__subkeyspace@", db), key...)
-		bus.Publish(p.channel, slices.Concat(p.text, bar, fields))
+		bus.PublishFrom(from, p.channel, slices.Concat(p.text, bar, fields))
 	}
 	if mask&command.NotifySubkeyevent != 0 {
 		p.channel = append(appendEventName(p.channel[:0], "__subkeyevent@", db), event...)
-		bus.Publish(p.channel, slices.Concat(append(num.AppendInt(nil, int64(len(key))), ':'), key, bar, fields))
+		bus.PublishFrom(from, p.channel, slices.Concat(append(num.AppendInt(nil, int64(len(key))), ':'), key, bar, fields))
 	}
 	if mask&command.NotifySubkeyItem != 0 && !slices.Contains(key, '\n') { // the newline separates key and field
 		for _, f := range p.ctx.EventFields {
 			p.channel = append(append(append(appendEventName(p.channel[:0], "__subkeyspaceitem@", db), key...), '\n'), f...)
-			bus.Publish(p.channel, p.text)
+			bus.PublishFrom(from, p.channel, p.text)
 		}
 	}
 	if mask&command.NotifySubkeyKeyEvent != 0 {
 		p.channel = append(append(append(appendEventName(p.channel[:0], "__subkeyspaceevent@", db), event...), '|'), key...)
-		bus.Publish(p.channel, fields)
+		bus.PublishFrom(from, p.channel, fields)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"kvorum/command"
 	"kvorum/data/keyspace"
+	"kvorum/pubsub"
 	"kvorum/resp"
 )
 
@@ -23,6 +24,11 @@ type Role struct {
 // SetRole puts a role in force for all commands that begin later. To become a replica,
 // or cease to be one, the world must stand still, and no long command be under way.
 func (e *Engine) SetRole(r Role) {
+	if r.Replica {
+		defer e.Bus.BeginIdleness(pubsub.IsReplica)
+	} else {
+		e.Bus.EndIdleness(pubsub.IsReplica, false)
+	}
 	bits := uint32(0)
 	for _, b := range []struct {
 		on  bool

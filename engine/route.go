@@ -7,12 +7,14 @@ import (
 	"kvorum/command"
 	"kvorum/data/keyspace"
 	"kvorum/engine/route"
+	"kvorum/pubsub"
 	"kvorum/rules/cluster"
 )
 
 // SetView has commands use a View from now on, unless they use a newer one: when it returns, no command
 // uses an older one. The first call makes the server a node of a cluster. Not in a batch.
 func (e *Engine) SetView(v *cluster.View) {
+	e.announceSlots(v)
 	for {
 		old := e.view.Load()
 		switch {
@@ -30,6 +32,7 @@ func (e *Engine) SetView(v *cluster.View) {
 
 // SetViewExclusive is SetView for an exclusive caller.
 func (e *Engine) SetViewExclusive(v *cluster.View) {
+	e.announceSlots(v)
 	if old := e.view.Load(); old == nil || isNewer(v, old) {
 		e.view.Store(v)
 		e.exclusiveView.Store(v)
@@ -37,7 +40,24 @@ func (e *Engine) SetViewExclusive(v *cluster.View) {
 	}
 }
 
+// hasKeys reports whether a View gives its node keys to serve, also those of a slot that is arriving. A replica counts: a group promotes
+// it, and it expires keys, before it has the slots.
+func hasKeys(v *cluster.View) bool { return v.HasSlots() || len(v.Importing) > 0 || v.Replica }
+
+// announceSlots tells origin subscribers of the slots that a View brings, before commands use it.
+func (e *Engine) announceSlots(v *cluster.View) {
+	if old := e.view.Load(); hasKeys(v) && (old == nil || isNewer(v, old)) {
+		e.Bus.EndIdleness(pubsub.HasNoSlots, old != nil && old.OK && !route.Contains(&old.Own, &v.Own))
+	}
+}
+
 func (e *Engine) viewChanged(old, v *cluster.View) {
+	if !hasKeys(v) {
+		e.Bus.BeginIdleness(pubsub.HasNoSlots)
+	}
+	if hasKeys(e.view.Load()) { // another goroutine may have brought a newer View meanwhile
+		e.Bus.EndIdleness(pubsub.HasNoSlots, false)
+	}
 	e.forgetMovedSlots(old, v)
 	if old != nil && old.Held != nil {
 		e.KS.Pins.Recheck() // long commands wait for the end of a handover,
@@ -173,6 +193,8 @@ func (r *routing) misrouted(s *command.Session, spec *command.Spec, flags comman
 			channels = channels && (isChannel || len(r.keys) == before)
 		}
 		keys = r.keys
+	case spec.WhileSubscribed && s.Sub != nil && s.Sub.IsOrigin(): // it subscribes to shard channels before their slots arrive
+		keys = nil
 	case spec.NamesChannels():
 		channels = flags&command.PubSub != 0
 		r.keys = r.finder.appendSlotted(r.keys[:0], spec, args)

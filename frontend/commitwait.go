@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"kvorum/command"
+	"kvorum/pubsub"
 	"kvorum/rules/quorum"
 )
 
@@ -173,10 +174,14 @@ func (s *Commits) nextSequence(generation uint32) quorum.CommitWait {
 // helloHead is how many bytes at the beginning of a message have the name of the channel of Sentinels.
 const helloHead = 48
 
-// showsMessage returns what a message waits for. The messages by which Sentinels find each other never wait. On the loop.
+// showsMessage returns what a message waits for. The messages by which Sentinels find each other never wait, nor do the notices
+// for origin subscribers. On the loop.
 func (state *loopState) showsMessage(b []byte) quorum.CommitWait {
 	s := &state.f.commits
-	if !s.on() || bytes.Contains(b[:min(len(b), helloHead)], []byte("\n__sentinel__:hello\r")) {
+	if !s.on() || state.delivery.committed || pubsub.IsNotice(b) {
+		return quorum.CommitWait{}
+	}
+	if bytes.Contains(b[:min(len(b), helloHead)], []byte("\n__sentinel__:hello\r")) {
 		return quorum.CommitWait{}
 	}
 	if state.batchWait.Since != 0 {

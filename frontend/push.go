@@ -51,6 +51,10 @@ type delivery struct {
 	added    uint64 // Inbox.Added when the loop was last free to take new messages
 	putOff   bool   // messages were left in the inbox
 	putOffIn uint32 // Commits.Generation at that time
+
+	// committed says that the message in hand shows no uncommitted write of this server. It is not held for an origin
+	// subscriber, whose connection a planned failover would end otherwise.
+	committed bool
 }
 
 // newInbox returns the inbox for messages to the clients of a loop.
@@ -151,7 +155,8 @@ func firstRun(list []pubsub.Push) []pubsub.Push {
 	for size := 0; count < len(list) && size < runMax; count++ {
 		p := &list[count]
 		b := p.Bytes[to[0].Sub.Proto()]
-		if len(p.To) != len(to) || &p.To[0] != &to[0] || len(b) > runMessageMax || bytes.Contains(b, []byte(command.HelloChannel)) {
+		sameReceivers := len(p.To) == len(to) && &p.To[0] == &to[0] && p.From == list[0].From
+		if !sameReceivers || len(b) > runMessageMax || bytes.Contains(b, []byte(command.HelloChannel)) {
 			break
 		}
 		size += len(b)
@@ -173,12 +178,17 @@ func (state *loopState) deliverRun(run []pubsub.Push) {
 	}
 	var joined [len(first.Bytes)][]byte
 	for _, m := range first.To {
+		if first.From == pubsub.Elsewhere && m.Sub.IsOrigin() {
+			continue
+		}
+		state.delivery.committed = first.From == pubsub.Committed && m.Sub.IsOrigin()
 		proto := m.Sub.Proto()
 		if joined[proto] == nil {
 			joined[proto] = joinRun(run, proto)
 		}
 		state.deliverPush(m.Sub.Owner.(*Client), joined[proto], len(first.To))
 	}
+	state.delivery.committed = false
 }
 
 // joinRun returns the messages of a run in one encoding.
@@ -276,7 +286,7 @@ func (f *Frontend) EndShardChannels(lost func(channel []byte) bool) {
 	for _, state := range f.loops {
 		state.run(func() {
 			for _, cl := range state.sessions {
-				if cl.Sub != nil && cl.Sub.Count(pubsub.Shard) > 0 {
+				if cl.Sub != nil && cl.Sub.Count(pubsub.Shard) > 0 && !cl.Sub.IsOrigin() {
 					cl.endShardChannels(lost)
 				}
 			}

@@ -26,6 +26,8 @@ type layout struct {
 	held   bool          // no key has a master until the entry of a move says where the keys are
 	hold   time.Duration // how long the end of a move may keep the layout held
 
+	standbys []*server // the servers that may get keys next: see subscribeorigin.go
+
 	sharedStamp uint32 // as stamp, and the same in all proxies of a deployment: the masters of a cluster count by their node IDs
 }
 
@@ -44,7 +46,7 @@ func (a shard) equal(b shard) bool {
 // equal reports whether two layouts are known to be the same. Those of Codis never are.
 func (l *layout) equal(other *layout) bool {
 	return l.setup == other.setup && l.stamp == other.stamp && l.sharedStamp == other.sharedStamp && l.held == other.held && l.codis == nil &&
-		slices.Equal(l.slots, other.slots) && slices.EqualFunc(l.shards, other.shards, shard.equal)
+		slices.Equal(l.standbys, other.standbys) && slices.Equal(l.slots, other.slots) && slices.EqualFunc(l.shards, other.shards, shard.equal)
 }
 
 // blockSlots is how many slots one element of layout.blocks stands for.
@@ -114,6 +116,9 @@ func (pool *Pool) lay() *layout {
 		for _, address := range readersOf(&known, o, sh.ejected) {
 			sh.readers = append(sh.readers, serverAt(name, address))
 		}
+		for _, address := range known.Candidates {
+			l.standbys = append(l.standbys, serverAt(name, address))
+		}
 		l.shards, ejected = append(l.shards, sh), append(ejected, sh.ejected)
 		sum = append(sum, ' ')
 		if !sh.ejected {
@@ -128,6 +133,9 @@ func (pool *Pool) lay() *layout {
 		l.slots = noSlots
 		if pool.view != nil {
 			l.slots = pool.view.Slots
+			for _, address := range pool.view.Spares {
+				l.standbys = append(l.standbys, serverAt("", address))
+			}
 		}
 		for _, n := range l.slots {
 			slots = append(slots, byte(n), byte(n>>8))

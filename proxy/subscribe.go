@@ -6,9 +6,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"kvorum/base/glob"
 	"kvorum/base/num"
+	"kvorum/command"
 	"kvorum/proxy/backend"
 	"kvorum/proxy/timer"
 	"kvorum/proxy/wire"
@@ -18,7 +20,7 @@ import (
 // Each event loop subscribes once for all its clients, and at every master, because scripts, transactions and keyspace events publish
 // wherever their keys are. A cluster brings each message to all its nodes, so there the loop delivers one of the copies (subscribededup.go);
 // only keyspace events stay on their node. publish.go has the other direction, subscribegate.go the order of subscriptions and
-// requests, and subscribegap.go what happens when messages may be lost.
+// requests, subscribeorigin.go planned failovers, and subscribegap.go what happens when messages may be lost.
 //
 // COMPAT: proxy-messages: messages and replies take different connections.
 
@@ -66,6 +68,11 @@ type channels struct {
 	limit     subscriberLimit
 	resync    timer.Timer
 	loggedAt  int64 // when the log was last told of a gap; 0: never
+
+	usesStandbys bool                // a server has said that it can send only its own messages
+	barriers     []*barrier          // the oldest first
+	succession   timer.Timer         // calls checkSuccession
+	lastIdle     *backend.Subscriber // whose server has become idle last
 }
 
 // subscriberState is what channels knows of one subscriber connection.
@@ -75,6 +82,10 @@ type subscriberState struct {
 	answered uint64           // number of the newest request with a reply
 	copies   copyLog
 	coverage
+
+	origin  originState
+	carries bool     // the connection gets the ordinary messages of a cluster; outside of one, it is or was a master's
+	barrier *barrier // holds its messages; may be nil
 }
 
 // change is a request that begins or ends a subscription.
@@ -92,14 +103,23 @@ func (c *channels) init(b *loopPool) {
 	c.loopPool = b
 	c.Subscribers.Init(&b.group, backend.Kind{Proto: 2}, c)
 	c.listeners, c.resync.Fn = map[topic]map[*session]*ticket{}, c.tend
+	c.succession.Fn = c.checkSuccession
 	c.copies.init(c)
 	c.limit.init(b)
 }
 
-// belongs reports whether a connection has to subscribe to a topic. In a cluster only one node has a shard channel.
+// belongs reports whether a connection has to subscribe to a topic.
 func (c *channels) belongs(t topic, e *backend.Subscriber) bool {
-	b := c.loopPool
-	return c.listeners[t] != nil && (t.kind != shardTopic || b.layout.options.Kind != Cluster || b.masterOf([]byte(t.name)) == e.Conn.Backend)
+	st := stateOf(e)
+	switch {
+	case c.listeners[t] == nil:
+		return false
+	case st.hasOrigin() && !c.isCopied(t, e):
+		return true
+	case t.kind == shardTopic && e.Conn.Backend.Server.InCluster: // only one node accepts it
+		return c.loopPool.masterOf([]byte(t.name)) == e.Conn.Backend
+	}
+	return st.carries
 }
 
 // sync subscribes a connection to a topic, or unsubscribes it, as it belongs.
@@ -112,6 +132,9 @@ func (c *channels) sync(t topic, e *backend.Subscriber) {
 	if belongs {
 		st.has[t] = st.answered + uint64(len(st.asked)) + 1
 	} else {
+		if t.kind == shardTopic && st.confirms(t) { // if there are subscribers, their channel has moved, and its last messages may be on their way
+			c.disconnect(t, e, everybody)
+		}
 		delete(st.has, t)
 		word = t.kind.prefix() + "unsubscribe"
 	}
@@ -119,24 +142,47 @@ func (c *channels) sync(t topic, e *backend.Subscriber) {
 	e.Send(wire.Words(word, t.name)...)
 }
 
-// subscribersFor returns the connections that subscribe to some channels or patterns.
+// subscribersFor returns the connections whose servers have to confirm a change of some channels or patterns.
 func (c *channels) subscribersFor(kind topicKind, names [][]byte) []*backend.Subscriber {
-	b, all := c.loopPool, c.List()
-	if kind != shardTopic || b.layout.options.Kind != Cluster {
-		return all
-	}
-	return slices.DeleteFunc(all, func(e *backend.Subscriber) bool {
-		return !slices.ContainsFunc(names, func(name []byte) bool { return b.masterOf(name) == e.Conn.Backend })
+	b := c.loopPool
+	return slices.DeleteFunc(c.List(), func(e *backend.Subscriber) bool {
+		if !c.isMaster(e) {
+			return stateOf(e).origin != originSource
+		}
+		owns := func(name []byte) bool { return b.masterOf(name) == e.Conn.Backend }
+		return kind == shardTopic && b.layout.options.Kind == Cluster && !slices.ContainsFunc(names, owns)
 	})
 }
 
 // tend brings connections and subscriptions in line with the layout.
 func (c *channels) tend() {
+	c.findStandbys()
 	c.Subscribers.Maintain()
+	for _, e := range c.ByBackend {
+		switch st, may := stateOf(e), c.mayCarry(e); {
+		case may && !st.carries:
+			c.review(e)
+		case !may && st.carries && st.origin == originIdle && e.Conn.Backend.Server.InCluster:
+			c.stopCarrying(e)
+		}
+	}
 	for t := range c.listeners {
 		if t.kind == shardTopic {
 			c.syncAll(t)
 		}
+	}
+}
+
+// review gives a connection the subscriptions that it lacks, after its server's part has changed.
+func (c *channels) review(e *backend.Subscriber) {
+	st := stateOf(e)
+	begins := !st.carries && c.mayCarry(e)
+	st.carries = st.carries || begins
+	for t := range c.listeners {
+		c.sync(t, e)
+	}
+	if begins {
+		c.beginCoverage(e)
 	}
 }
 
@@ -328,10 +374,11 @@ func (j *job) unsubscribe(r *rule, args [][]byte) []byte {
 // Opened implements backend.Listener.
 func (c *channels) Opened(e *backend.Subscriber) {
 	e.Data = &subscriberState{has: map[topic]uint64{}}
-	for t := range c.listeners {
-		c.sync(t, e)
+	c.askOrigin(e)
+	c.review(e)
+	if !e.Pinging() {
+		e.Ping(func([]byte, bool) {})
 	}
-	c.beginCoverage(e)
 }
 
 // Closed implements backend.Listener.
@@ -343,12 +390,21 @@ func (c *channels) Closed(e *backend.Subscriber) {
 // Received implements backend.Listener.
 func (c *channels) Received(e *backend.Subscriber, v *resp.Value) {
 	st := stateOf(e)
-	if v.IsError() && len(st.asked) > 0 {
+	switch origin := originIn(v); {
+	case st.origin == originAsked:
+		c.originAnswered(e, origin)
+	case origin != originUnknown:
+		c.originChanged(e, origin)
+	case v.IsError() && len(st.asked) > 0:
 		c.answered(e, v.AppendWire(nil))
+	case len(v.Elems) >= 3:
+		c.receivedPush(e, v)
 	}
-	if len(v.Elems) < 3 {
-		return
-	}
+}
+
+// receivedPush handles a message, or the confirmation of a change.
+func (c *channels) receivedPush(e *backend.Subscriber, v *resp.Value) {
+	st := stateOf(e)
 	word, channel, text := string(v.Elems[0].Str), v.Elems[len(v.Elems)-2].Str, v.Elems[len(v.Elems)-1].Str
 	kind, isMessage := kindOf(word, "message")
 	t, event := topic{kind, string(v.Elems[1].Str)}, isEventChannel(channel)
@@ -362,9 +418,11 @@ func (c *channels) Received(e *backend.Subscriber, v *resp.Value) {
 		c.resyncSoon()
 	case !isMessage, !st.confirms(t), event && (isMark(channel) || isMark(text)):
 		// A message of a subscription that has ended is not for the clients of the next one, who would see a gap behind it.
-	case c.loopPool.layout.options.Kind != Cluster || event || kind == shardTopic:
-		c.deliver(t, v.AppendWire(nil))
-	default:
+	case st.origin == originIdle && (event || string(channel) == command.HelloChannel):
+		// These concern only the replica. What clients publish there counts: they may not know yet that it is no longer the master.
+	case !e.Conn.Backend.Server.InCluster || event || kind == shardTopic:
+		c.deliverInOrder(e, t, v.AppendWire(nil))
+	case st.carries:
 		c.copies.heard(e, t, v)
 	}
 }
@@ -388,11 +446,11 @@ func (c *channels) answered(e *backend.Subscriber, refusal []byte) {
 		c.disconnect(t, e, thoseWhoRely)
 	}
 	for _, by := range c.listeners[t] {
-		if !by.finished {
+		if !by.finished && c.isMaster(e) {
 			by.refusal = refusal
 		}
 	}
-	if backend.RefusalOf(refusal, c.loopPool.layout.settings) != backend.NotRefused {
+	if backend.RefusalOf(refusal, c.loopPool.layout.settings) != backend.NotRefused && c.isMaster(e) {
 		c.resyncSoon()
 	}
 }
@@ -400,8 +458,10 @@ func (c *channels) answered(e *backend.Subscriber, refusal []byte) {
 // resyncSoon subscribes to shard channels anew, a moment later: a node has refused one, or given one away.
 func (c *channels) resyncSoon() {
 	c.loopPool.pool.refreshMasters()
-	c.loopPool.loop.timers.Soon(&c.resync, pauseMax)
+	c.resyncAfter(pauseMax)
 }
+
+func (c *channels) resyncAfter(delay time.Duration) { c.loopPool.loop.timers.Soon(&c.resync, delay) }
 
 // deliver sends a message to the clients of a topic. The message belongs to them from now on.
 func (c *channels) deliver(t topic, message []byte) {

@@ -85,7 +85,7 @@ func (d *dedup) deliver(m loggedMessage) {
 	now := d.channels.loopPool.loop.net.Now
 	for _, e := range d.channels.ByBackend {
 		switch log := &stateOf(e).copies; {
-		case e == d.primary || log.untracked:
+		case e == d.primary || log.untracked || !stateOf(e).carries:
 		case !e.Conn.Ready():
 			log.untracked = true
 		case !log.ahead.match(m.hash):

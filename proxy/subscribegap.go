@@ -26,6 +26,7 @@ type coverage struct {
 	added *ticket
 	// drained says that the server has left the pool, and all its messages have come.
 	drained bool
+	leaving timer.Timer // see keep
 }
 
 // eventPrefixes are the beginnings of the channels of keyspace events.
@@ -50,17 +51,26 @@ func (t topic) mayBeEvent() bool {
 	return isEventChannel([]byte(literal)) || slices.ContainsFunc(eventPrefixes[:], func(prefix string) bool { return strings.HasPrefix(prefix, literal) })
 }
 
+// isCopied reports whether all messages of a topic reach all masters, as the ordinary ones of a cluster do.
+func (c *channels) isCopied(t topic, e *backend.Subscriber) bool {
+	return e.Conn.Backend.Server.InCluster && t.kind != shardTopic && !t.mayBeEvent()
+}
+
 // dependsOn reports whether a message of a topic may come on one connection and on no other.
 func (c *channels) dependsOn(t topic, e *backend.Subscriber) bool {
-	switch st := stateOf(e); {
-	case t == topic{channelTopic, invalidationChannel}: // tracking.go tells its subscribers of gaps
-		return false
+	st, p := stateOf(e), e.Conn.Backend
+	copied := p.Server.InCluster && t.kind != shardTopic
+	switch {
 	case st.drained, st.added != nil && !st.added.isReliedOn():
 		return false
-	case !e.Conn.Backend.Server.InCluster, t.kind == shardTopic, t.mayBeEvent():
+	case copied && st.carries && c.otherCopy(t, e) == nil:
 		return true
+	case c.isCopied(t, e), st.origin == originIdle:
+		return false
+	case t.kind == shardTopic && p.Server.InCluster && st.hasOrigin():
+		return c.loopPool.masterOf([]byte(t.name)) == p || !c.isMaster(e)
 	}
-	return c.otherCopy(t, e) == nil
+	return true
 }
 
 // otherCopy returns a connection other than e that gets all messages of an ordinary topic of a cluster, or nil.
@@ -73,7 +83,7 @@ func (c *channels) otherCopy(t topic, e *backend.Subscriber) *backend.Subscriber
 	return nil
 }
 
-// beginCoverage is called for a new connection, behind its subscriptions.
+// beginCoverage is called for a connection that begins to carry ordinary messages, behind its subscriptions.
 func (c *channels) beginCoverage(e *backend.Subscriber) {
 	st := stateOf(e)
 	st.gapless = !slices.ContainsFunc(c.List(), func(other *backend.Subscriber) bool { return len(c.listeners) > 0 && stateOf(other).gapless })
@@ -85,7 +95,7 @@ func (c *channels) beginCoverage(e *backend.Subscriber) {
 		}
 		for _, other := range c.ByBackend {
 			if stateOf(other).gapless {
-				other.Ping(func(_ []byte, heard bool) { st.gapless = st.gapless || heard })
+				other.Ping(func(_ []byte, heard bool) { st.gapless = st.gapless || heard && st.carries })
 			}
 		}
 	})
@@ -113,6 +123,7 @@ func (c *channels) isReliedOn(t topic) bool {
 // endCoverage is called when a connection has ended.
 func (c *channels) endCoverage(e *backend.Subscriber) {
 	b, st := c.loopPool, stateOf(e)
+	b.loop.timers.Stop(&st.leaving)
 	if b.group.Ended || b.loop.proxy.context.Err() != nil {
 		return
 	}
@@ -127,7 +138,7 @@ func (c *channels) endCoverage(e *backend.Subscriber) {
 	}
 	if !slices.ContainsFunc(c.List(), func(other *backend.Subscriber) bool { return stateOf(other).gapless }) {
 		for _, other := range c.ByBackend { // whoever has been there for the gap is gone
-			stateOf(other).gapless = true
+			stateOf(other).gapless = stateOf(other).carries
 		}
 	}
 }
@@ -145,6 +156,9 @@ const gapLogInterval = 10 * time.Second
 
 // disconnect ends the connections of the subscribers of a topic, who may have missed a message of a server.
 func (c *channels) disconnect(t topic, e *backend.Subscriber, whom victims) {
+	if t == (topic{channelTopic, invalidationChannel}) { // tracking.go tells its subscribers of gaps
+		return
+	}
 	b, closed := c.loopPool, false
 	for s, by := range c.listeners[t] {
 		if whom == everybody || by.isReliedOn() {
@@ -183,23 +197,25 @@ func (c *channels) layoutChanged(before *PoolOptions, former []*backend.Backend)
 	}
 }
 
+// keep leaves the connection to a server that has left the pool open, for silenceLong at most.
+func (c *channels) keep(e *backend.Subscriber) {
+	e.Kept = true
+	st := stateOf(e)
+	st.leaving.Fn = e.Conn.Close
+	c.loopPool.loop.timers.Soon(&st.leaving, silenceLong)
+}
+
 // drain closes the connection to a server that has left the pool, when the requests that were under way have had their time.
 func (c *channels) drain(e *backend.Subscriber) {
-	e.Kept = true
-	timers := &c.loopPool.loop.timers
-	end := func() {
-		e.Kept = false
-		c.Maintain()
-	}
-	timers.Soon(&timer.Timer{Fn: end}, silenceLong)
-	timers.Soon(&timer.Timer{Fn: func() {
+	c.keep(e)
+	c.loopPool.loop.timers.Soon(&timer.Timer{Fn: func() {
 		if e.Conn.Broken() {
 			return
 		}
 		e.Ping(func(_ []byte, heard bool) {
-			if heard {
-				stateOf(e).drained = !slices.Contains(c.loopPool.group.Masters, e.Conn.Backend)
-				end()
+			if heard && e.Kept {
+				stateOf(e).drained = true
+				e.Conn.Close()
 			}
 		})
 	}}, backend.DeposedGrace)

@@ -82,6 +82,18 @@ func (t *ticket) expire() {
 		return
 	}
 	t.release()
+	for _, b := range t.loopPool.pool.loopPools {
+		b.loop.net.Post(b.channels.probe)
+	}
+}
+
+// probe lets an event loop find out which servers are silent, so that its next subscription holds no request for them.
+func (c *channels) probe() {
+	for _, e := range c.ByBackend {
+		if c.isMaster(e) && !e.Pinging() {
+			e.Ping(func([]byte, bool) {})
+		}
+	}
 }
 
 // release lets requests go on that wait for the ticket. It may be called again.

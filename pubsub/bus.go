@@ -28,17 +28,21 @@ type Bus struct {
 	topics [kinds]map[string]*topic
 	names  [kinds][]string // names of the topics; a topic's name stands at topic.at
 	list   []*topic        // the patterns; a pattern stands at topic.at
+
+	origins  []*Subscriber // see origin.go
+	idleness Idleness
 }
 
 // topic is a channel or pattern with subscribers. Guarded by Bus.mu.
 type topic struct {
-	name   string
-	glob   []byte // a pattern's name as bytes; nil for a channel
-	kind   Kind
-	at     int // index of the topic in Bus.names, and of a pattern in Bus.list
-	count  int // number of subscribers
-	protos [2]int
-	groups []group
+	name    string
+	glob    []byte // a pattern's name as bytes; nil for a channel
+	kind    Kind
+	at      int // index of the topic in Bus.names, and of a pattern in Bus.list
+	count   int // number of subscribers
+	origins int // number of origin subscribers among them
+	protos  [2]int
+	groups  []group
 }
 
 // group is the subscribers of a topic on one loop.
@@ -65,38 +69,67 @@ func (b *Bus) Idle() bool { return b.live[Channel].Load() == 0 && b.live[Pattern
 // Cost: without subscriptions two loads; else the encoding of the message, with one
 // allocation for each protocol (and each matching pattern), and a step per loop.
 func (b *Bus) Publish(channel, message []byte) (receivers int) {
+	return b.PublishFrom(Here, channel, message)
+}
+
+// From says where a message has begun.
+type From uint8
+
+// The values of From.
+const (
+	Here From = iota
+	// Elsewhere is for what another server has published too, and for events of keys that only change servers. Origin subscribers get neither.
+	Elsewhere
+	// Committed is for a message that shows no uncommitted write of this server, such as one of the cluster bus. Origin subscribers get
+	// it, because a proxy chooses among the copies of all masters.
+	Committed
+)
+
+// classify returns the From of a message, given the server's role: what a client publishes at a replica shows no write. b.mu is held.
+func (b *Bus) classify(from From) From {
+	if from == Here && b.idleness&IsReplica != 0 {
+		return Committed
+	}
+	return from
+}
+
+// PublishFrom is Publish for a message that may have begun elsewhere.
+func (b *Bus) PublishFrom(from From, channel, message []byte) (receivers int) {
 	if b.Idle() {
 		return 0
 	}
 	b.mu.Lock()
 	if t := b.topics[Channel][string(channel)]; t != nil {
-		receivers = t.send(channel, message)
+		receivers = t.send(b.classify(from), channel, message)
 	}
 	for _, t := range b.list {
 		if glob.Match(t.glob, channel) {
-			receivers += t.send(channel, message)
+			receivers += t.send(b.classify(from), channel, message)
 		}
 	}
 	b.mu.Unlock()
 	return receivers
 }
 
-// PublishShard is Publish for sharded channels, which no pattern matches.
-func (b *Bus) PublishShard(channel, message []byte) (receivers int) {
+// PublishShard is PublishFrom for sharded channels, which no pattern matches.
+func (b *Bus) PublishShard(from From, channel, message []byte) (receivers int) {
 	if b.live[Shard].Load() == 0 {
 		return 0
 	}
 	b.mu.Lock()
 	if t := b.topics[Shard][string(channel)]; t != nil {
-		receivers = t.send(channel, message)
+		receivers = t.send(b.classify(from), channel, message)
 	}
 	b.mu.Unlock()
 	return receivers
 }
 
 // send puts a message into the inboxes of the topic's loops.
-func (t *topic) send(channel, message []byte) int {
-	var p Push
+func (t *topic) send(from From, channel, message []byte) int {
+	if from == Elsewhere && t.origins == t.count {
+		return 0
+	}
+	p := Push{From: from}
 	size := 0
 	for i, n := range t.protos {
 		if n > 0 {
@@ -207,6 +240,9 @@ func (b *Bus) forget(t *topic) {
 // the index of the topic in the subscriber's list.
 func (t *topic) join(s *Subscriber, at int) int32 {
 	t.count++
+	if s.origin {
+		t.origins++
+	}
 	t.protos[s.proto-2]++
 	for i := range t.groups {
 		if g := &t.groups[i]; g.in == s.in {
@@ -221,6 +257,9 @@ func (t *topic) join(s *Subscriber, at int) int32 {
 // leave removes a subscriber, the member at index at of its loop.
 func (t *topic) leave(s *Subscriber, at int32) {
 	t.count--
+	if s.origin {
+		t.origins--
+	}
 	t.protos[s.proto-2]--
 	for i := range t.groups {
 		g := &t.groups[i]

@@ -155,7 +155,7 @@ func (m *model) publish(t *testing.T, shard bool, channel string) {
 	kind, word := Channel, "message"
 	if shard {
 		kind, word = Shard, "smessage"
-		got = m.bus.PublishShard([]byte(channel), []byte(text))
+		got = m.bus.PublishShard(Here, []byte(channel), []byte(text))
 	} else {
 		got = m.bus.Publish([]byte(channel), []byte(text))
 	}

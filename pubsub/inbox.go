@@ -27,6 +27,8 @@ type Push struct {
 	To    []Member // the subscribers that get the message; used if Owner is nil
 	Owner any
 	Lost  bool // Owner has lost messages
+
+	From From // with Elsewhere, the origin subscribers in To do not get the message
 }
 
 // Inbox holds what waits for the clients of one loop besides replies: messages of subscriptions and

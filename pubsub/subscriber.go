@@ -5,11 +5,12 @@ package pubsub
 type Subscriber struct {
 	Owner any // value of the caller, which never changes
 
-	in    *Inbox
-	proto uint8                    // guarded by Bus.mu
-	lists [kinds][]place           // the topics that it is subscribed to; written under Bus.mu too
-	index [kinds]map[*topic]uint32 // index of each topic in lists; nil while a list is short
-	bytes int
+	in     *Inbox
+	proto  uint8                    // guarded by Bus.mu
+	origin bool                     // see origin.go; written under Bus.mu too
+	lists  [kinds][]place           // the topics that it is subscribed to; written under Bus.mu too
+	index  [kinds]map[*topic]uint32 // index of each topic in lists; nil while a list is short
+	bytes  int
 }
 
 // place says where a subscriber stands among the members of a topic.
@@ -177,5 +178,8 @@ func (b *Bus) Drop(s *Subscriber) {
 			}
 		}
 		b.mu.Unlock()
+	}
+	if s.origin {
+		b.dropOrigin(s)
 	}
 }

@@ -431,9 +431,9 @@ func (c *clustering) show(v *cluster.View) {
 
 func (c *clustering) publish(m cluster.Message) {
 	if m.Sharded {
-		c.s.eng.Bus.PublishShard(m.Channel, m.Text)
+		c.s.eng.Bus.PublishShard(pubsub.Elsewhere, m.Channel, m.Text)
 	} else {
-		c.s.eng.Bus.Publish(m.Channel, m.Text)
+		c.s.eng.Bus.PublishFrom(pubsub.Committed, m.Channel, m.Text)
 	}
 }
 

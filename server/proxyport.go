@@ -197,6 +197,14 @@ func (p *plainPort) show() {
 			published.Slots[s] = numbers[m]
 		}
 	}
+	for _, n := range v.Known() {
+		address := p.addressOf(n, v)
+		isCandidate := func(sh topology.Shard) bool { return slices.Contains(sh.Candidates, address) }
+		if address != "" && numbers[n] == 0 && !slices.ContainsFunc(published.Shards, isCandidate) {
+			published.Spares = append(published.Spares, address)
+		}
+	}
+	slices.Sort(published.Spares)
 	p.node.Show(published)
 }
 

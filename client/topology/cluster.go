@@ -303,7 +303,12 @@ func (c *cluster) findings() findings {
 	found := findings{ready: c.waited && (c.f.published != nil || !c.slots.isEmpty()), slots: c.slots.indexes, problem: c.problem(), memory: Memory{Nodes: c.newest.lines, ByName: c.newest.byName}}
 	replicas := map[string][]string{} // by the ID of their master
 	for _, m := range c.turns {
-		if m.masterID != "" && !m.down && m.source != nil && !m.serves {
+		if m.down || m.source == nil || m.serves {
+			continue
+		}
+		if m.masterID == "" {
+			found.spares = append(found.spares, m.address())
+		} else {
 			replicas[m.masterID] = append(replicas[m.masterID], m.address())
 		}
 	}

@@ -51,6 +51,7 @@ type finder interface {
 type findings struct {
 	ready   bool // groups and slots may be told
 	groups  []group
+	spares  []string // see View.Spares
 	slots   []uint16 // table for View.Slots; never changed once it is set
 	memory  Memory   // without Seeds and Replicas
 	problem string   // "" if all is well, or if the first answers are still awaited
@@ -180,6 +181,9 @@ func (f *Follower) publish() {
 		if f.options.Candidates {
 			v.Shards[i].Candidates = slices.Sorted(slices.Values(g.replicas))
 		}
+	}
+	if f.options.Candidates {
+		v.Spares = slices.Sorted(slices.Values(found.spares))
 	}
 	measured := f.meter != nil && f.meter.complete(v, found.groups)
 	if measured || f.published == nil || !v.equal(f.published) {

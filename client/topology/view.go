@@ -59,6 +59,8 @@ type View struct {
 	// Slots has for each of the 16384 slots of a cluster 1 + the index of its shard, or 0 if nobody serves the slot. It
 	// is nil without a cluster.
 	Slots []uint16
+	// Spares are the addresses of a cluster's masters without slots that are not down. They are sorted, and found only with Options.Candidates.
+	Spares []string
 }
 
 // Options say what a Follower follows.
@@ -97,7 +99,7 @@ type Options struct {
 
 // equal reports whether two views say the same.
 func (v *View) equal(other *View) bool {
-	return slices.Equal(v.Slots, other.Slots) && slices.EqualFunc(v.Shards, other.Shards, func(a, b Shard) bool {
+	return slices.Equal(v.Slots, other.Slots) && slices.Equal(v.Spares, other.Spares) && slices.EqualFunc(v.Shards, other.Shards, func(a, b Shard) bool {
 		return a.Name == b.Name && a.Master == b.Master && slices.Equal(a.Replicas, b.Replicas) && slices.Equal(a.Standbys, b.Standbys) &&
 			slices.Equal(a.Candidates, b.Candidates)
 	})

@@ -2,6 +2,7 @@ package conncmd
 
 import (
 	"kvorum/command"
+	"kvorum/pubsub"
 )
 
 var clientNoEvictSpec = &command.Spec{
@@ -60,13 +61,24 @@ func clientImportSource(c *command.Ctx) {
 }
 
 // clientCapa skips capabilities that it does not know: clients send the same ones to servers of all versions.
+//
+// COMPAT: capa-origin: the reply to the capability of kvorum's proxy is its first notice.
 func clientCapa(c *command.Ctx) {
+	origin := false
 	for i := 2; i < len(c.Args); i++ {
 		if c.Is(i, "redirect") {
 			c.Sess.Flags |= command.TakesRedirect
 		}
+		origin = origin || c.Is(i, pubsub.OriginCapability)
 	}
-	c.W.OK()
+	switch {
+	case !origin:
+		c.W.OK()
+	case c.Sess.Proto != 2 || c.Sess.Flags&command.Subscribed != 0 || c.Sess.Subscriber() == nil:
+		c.Err("-ERR the capability origin needs a RESP2 connection without subscriptions")
+	default:
+		c.W.Raw(c.Bus.MakeOrigin(c.Sess.Sub))
+	}
 }
 
 func clientNoEvict(c *command.Ctx) { switchFlag(c, command.NoEvict) }

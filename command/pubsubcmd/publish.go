@@ -55,7 +55,7 @@ func relay(c *command.Ctx, sharded bool, receivers int) {
 }
 
 func publish(c *command.Ctx) {
-	receivers := c.Bus.Publish(c.Args[1], c.Args[2])
+	receivers := c.Bus.PublishFrom(c.MessagesFrom(), c.Args[1], c.Args[2])
 	if len(c.Args[1]) == len(command.HelloChannel) && string(c.Args[1]) == command.HelloChannel && c.Host != nil && c.Host.Hellos != nil {
 		c.Host.Hellos.NoteHello(c.Args[2])
 	}
@@ -63,5 +63,5 @@ func publish(c *command.Ctx) {
 }
 
 func spublish(c *command.Ctx) {
-	relay(c, true, c.Bus.PublishShard(c.Args[1], c.Args[2]))
+	relay(c, true, c.Bus.PublishShard(c.MessagesFrom(), c.Args[1], c.Args[2]))
 }

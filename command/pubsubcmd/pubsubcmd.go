@@ -38,15 +38,11 @@ func names(name, typ string, optional bool) []command.Arg {
 // subscriber returns the session's subscriber, or nil after the error reply for a
 // session that cannot get messages.
 func subscriber(c *command.Ctx) *pubsub.Subscriber {
-	s := c.Sess
-	if s.Inbox == nil {
+	sub := c.Sess.Subscriber()
+	if sub == nil {
 		c.Err("-ERR " + command.AsciiUpper([]byte(c.Spec.Name)) + " isn't allowed for a DENY BLOCKING client")
-		return nil
 	}
-	if s.Sub == nil {
-		s.Sub = pubsub.NewSubscriber(s.Peer.Owner(), s.Inbox, s.Proto)
-	}
-	return s.Sub
+	return sub
 }
 
 // subscribe is the handler of all commands that begin subscriptions.

@@ -85,7 +85,16 @@ func (x *expirer) quietNs(own bool) int64 {
 }
 
 // expires reports whether expired keys are deleted now.
-func (x *expirer) expires() bool { return x.s.expiry.on.Load() && !x.k.ctx.KeepExpired }
+func (x *expirer) expires() bool { return x.s.expiry.on.Load() && !x.k.ctx.KeepExpired && !x.handsSlotsOver() }
+
+// handsSlotsOver reports whether a slot migration is at its cutover. The target would not hear of an expiry now, and announce it again.
+func (x *expirer) handsSlotsOver() bool {
+	if !x.k.ctx.InCluster() {
+		return false
+	}
+	v := x.k.ctx.Host.Cluster.View()
+	return v != nil && v.Held != nil
+}
 
 // expire does removeExpired if it is time, measures it, and returns its lag. Where no keys are deleted, as on a replica, stale timers
 // are still swept.

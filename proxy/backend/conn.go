@@ -161,7 +161,8 @@ func (k *Conn) unreachable(why string) {
 	if loading { // clients know this error, and try again
 		reply = k.Refusal
 	}
-	if !k.RefusesKind() {
+	standby := k.Kind.Use == Subscription && k.Kind.Replica // no request is for its server
+	if !k.RefusesKind() && !standby {
 		if a.reply == nil {
 			g.Loop.Log.Warningf("Pool %s: no connection to server %s: %s", g.Settings.Pool, p.Server.Title, why)
 		}

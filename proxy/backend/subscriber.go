@@ -18,6 +18,7 @@ type Subscribers struct {
 	listener  Listener
 	ByBackend map[*Backend]*Subscriber
 	Wanted    bool
+	Standbys  []*Backend // servers besides the masters that get a connection; the Listener sets them before Maintain
 	retry     timer.Timer
 	pause     time.Duration // before the next attempt to make the missing connections
 }
@@ -67,7 +68,7 @@ func (es *Subscribers) Init(g *Group, kind Kind, h Listener) {
 
 // Want says whether the connections are needed.
 func (es *Subscribers) Want(wanted bool) {
-	if wanted != es.Wanted || len(es.ByBackend) < len(es.group.Masters) {
+	if wanted != es.Wanted || slices.ContainsFunc(es.group.Masters, func(p *Backend) bool { return es.ByBackend[p] == nil }) {
 		es.Wanted = wanted
 		es.Maintain()
 	}
@@ -75,17 +76,19 @@ func (es *Subscribers) Want(wanted bool) {
 
 // Maintain closes the connections that are not needed, and makes those that are missing.
 func (es *Subscribers) Maintain() {
-	masters := es.group.Masters
+	servers := slices.Concat(es.group.Masters, es.Standbys)
 	for p, e := range es.ByBackend {
-		if !es.Wanted || !e.Kept && !slices.Contains(masters, p) {
+		if !es.Wanted || !e.Kept && !slices.Contains(servers, p) {
 			e.Conn.Close()
 		}
 	}
-	for _, p := range masters {
+	for i, p := range servers {
 		if !es.Wanted || es.ByBackend[p] != nil || p.Server == nil {
 			continue
 		}
-		k, _ := p.Connect(es.kind)
+		kind := es.kind
+		kind.Replica = i >= len(es.group.Masters)
+		k, _ := p.Connect(kind)
 		if k == nil {
 			es.maintainLater()
 			continue
@@ -204,5 +207,9 @@ func (e *Subscriber) ended() {
 	}
 	e.pings = nil
 	es.listener.Closed(e)
+	if e.Works { // the pause may have grown because of another server
+		es.group.Loop.Timers.Stop(&es.retry)
+		es.pause = retryPauseMin
+	}
 	es.maintainLater()
 }

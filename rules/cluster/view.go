@@ -102,6 +102,9 @@ func (v *View) Owner(s int) *Place {
 // HasSlots reports whether the node that made the View is the master of any slot, even while the cluster is down.
 func (v *View) HasSlots() bool { return v.hasSlots }
 
+// Known returns all nodes. Nobody may change the result.
+func (v *View) Known() []*Place { return v.known }
+
 // Served returns all slots that somebody serves, as the fewest ranges, in ascending order.
 func (v *View) Served() (list []Served) {
 	for _, part := range v.parts {

@@ -5,9 +5,11 @@ package lab
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/resp"
 	"kvorum/test/lab/network"
@@ -176,5 +178,130 @@ func TestCrashDisconnectsThoseWhoMayMissMessages(t *testing.T) {
 		} else {
 			p.wantNext(plain, "closed")
 		}
+	})
+}
+
+// newsFlow publishes numbered messages of all kinds through a proxy, each of which a subscriber of its own must get once and in order.
+type newsFlow struct {
+	*proxied
+	sent    int
+	stop    atomic.Bool
+	stopped chan struct{}
+	heard   []*hearing
+}
+
+// hearing is one subscription of a newsFlow.
+type hearing struct {
+	subscription string
+	ordered      bool
+	subscriber   *client.Conn
+}
+
+// otherNews is a channel of another shard, whose messages go on during a failover.
+const otherNews = "{a}news"
+
+// startNews starts a newsFlow whose channels and keys have the hash tag {b}.
+func (p *proxied) startNews() *newsFlow {
+	f := &newsFlow{proxied: p, stopped: make(chan struct{}), heard: []*hearing{
+		{subscription: "SUBSCRIBE {b}news"}, {subscription: "PSUBSCRIBE {b}n*"}, {subscription: "SSUBSCRIBE {b}shard", ordered: true},
+		{subscription: "SUBSCRIBE __keyevent@0__:set", ordered: true}, {subscription: "PSUBSCRIBE __keyevent@0__:[dr]* __keyevent@0__:expired"},
+	}}
+	for _, h := range f.heard {
+		h.subscriber = p.dial("SUBSCRIBE "+otherNews, h.subscription)
+	}
+	p.wantNext(f.heard[len(f.heard)-1].subscriber, "psubscribe")
+	publisher, other := p.dial(), p.dial()
+	go func() {
+		for err := error(nil); err == nil && !f.stop.Load(); time.Sleep(3 * ms) {
+			_, err = other.Call("PUBLISH", otherNews, otherNews)
+		}
+	}()
+	go func() {
+		defer close(f.stopped)
+		for ; !f.stop.Load(); f.sent++ {
+			text := fmt.Sprint("{b}", f.sent)
+			for _, request := range []string{"PUBLISH {b}news %s", "SPUBLISH {b}shard %s", "SET %s 1 PX 300"} {
+				if _, err := publisher.Call(strings.Fields(fmt.Sprintf(request, text))...); err != nil {
+					p.Errorf("%s: %v", request, err)
+					return
+				}
+			}
+			time.Sleep(5 * ms)
+		}
+	}()
+	time.Sleep(time.Second)
+	return f
+}
+
+// end stops the publisher, and checks what the subscribers have got.
+func (f *newsFlow) end() {
+	f.stop.Store(true)
+	<-f.stopped
+	time.Sleep(2 * time.Second)
+	for _, h := range f.heard {
+		if err := h.check(f.sent); err != nil {
+			f.Errorf("%s: %v", h.subscription, err)
+		}
+	}
+}
+
+func (h *hearing) check(sent int) error {
+	if err := h.subscriber.Send(resp.AppendCommandStrings(nil, "PING")); err != nil {
+		return err
+	}
+	seen := map[string]bool{}
+	for {
+		v, err := h.subscriber.Read()
+		if err != nil {
+			return fmt.Errorf("after %d of %d messages: %w", len(seen), sent, err)
+		}
+		text := string(v.Elems[len(v.Elems)-1].Str)
+		switch {
+		case text == otherNews:
+			continue
+		case text == "" && len(seen) == sent:
+			return nil
+		case text == "", seen[text], h.ordered && text != fmt.Sprint("{b}", len(seen)):
+			return fmt.Errorf("after %d of %d messages comes%s", len(seen), sent, flatten(v))
+		}
+		seen[text] = true
+	}
+}
+
+// A planned failover loses and repeats no message or event, and disconnects nobody.
+func TestPlannedFailoverKeepsAllMessages(t *testing.T) {
+	runEach(t, append([]string{"sentinel --async, app-proxy", "cluster --async, proxy-port"}, proxyRoutes...), func(l *Lab, route string) {
+		p := l.deployProxied(route, ms)
+		old := p.masterOf("{b}")
+		news := p.startNews()
+		for range 2 {
+			successor := filter(l.Services(Server), func(s *Service) bool { return s != old && s.leader() == old })[0]
+			if l.isClustered() {
+				successor.Must("CLUSTER", "FAILOVER")
+			} else {
+				old.Host.Services(Sentinel)[0].Must("SENTINEL", "FAILOVER", Name)
+			}
+			l.until("the master has changed", func() bool { return !old.IsMaster() })
+			l.Await(l.Settled)
+			time.Sleep(time.Second)
+			old = old.leader()
+		}
+		news.end()
+	})
+}
+
+// Nor does the migration of slots, also to a master that has none.
+func TestReshardingKeepsAllMessages(t *testing.T) {
+	runEach(t, proxyRoutes[1:], func(l *Lab, route string) {
+		p := l.deployProxied(route, ms)
+		first := p.masterOf("{b}")
+		other := p.masterOf("{a}")
+		news := p.startNews()
+		l.mustTool("cluster reshard %s --from %s --to %s --slots %d --yes", first, first.id(), other.id(), slot.Count/3)
+		news.end()
+		l.Await(l.Settled)
+		news = p.startNews()
+		l.mustTool("cluster reshard %s --from %s --to %s --slots %d --yes", first, other.id(), first.id(), slot.Count/3)
+		news.end()
 	})
 }

@@ -237,9 +237,6 @@ func TestClusterChanges(t *testing.T) {
 		t.Errorf("SCAN has missed %v", missed)
 	}
 	moveSlotOf(t, c, shardChannel, func() {})
-	subscriber.wantClosed() // Redis ends the subscription before another node accepts it
-	subscriber = d.client(t)
-	subscriber.Ask("SSUBSCRIBE " + shardChannel)
 	reader.AwaitIs("SPUBLISH "+shardChannel+" hello", "1")
 	subscriber.WantNext("[smessage " + shardChannel + " hello]")
 	if n := cs.unsure.Load(); n > 0 {
