@@ -224,6 +224,16 @@ func (j *job) answer(reply []byte) {
 	}
 }
 
+// performQueued is perform for a command of a transaction, whose error becomes an element of the reply to EXEC.
+func (j *job) performQueued(r *rule, args [][]byte) []byte {
+	j.serverCodes = nil
+	reply := j.perform(r, args)
+	if j.isOwnError(reply) {
+		ownError(&j.Client, reply, r.id, 1)
+	}
+	return reply
+}
+
 // deniedFields are the fields of INFO that count denials.
 var deniedFields = []struct {
 	why  acl.Reason

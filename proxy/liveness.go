@@ -166,5 +166,8 @@ func (j *job) catchUp(subscribers []*backend.Subscriber) (complaint []byte, whol
 	begun := j.loop.now()
 	j.await(begun+int64(silenceLong), func() bool { return open == 0 })
 	j.await(begun+int64(j.loopPool.layout.options.waitTimeout()), func() bool { return open == 0 || answered > 0 })
+	if complaint != nil {
+		j.ServerError(complaint)
+	}
 	return complaint, answered == len(subscribers)
 }

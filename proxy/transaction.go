@@ -170,7 +170,7 @@ func (j *job) exec(*rule, [][]byte) []byte {
 		case c.rule.spec.Name == "ssubscribe":
 			all = append(all, wire.Line("-ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client")...)
 		case c.rule.txn == beside:
-			all = append(all, j.perform(c.rule, cloneArgs(c.args))...)
+			all = append(all, j.performQueued(c.rule, cloneArgs(c.args))...)
 		case len(results) == 0:
 			return wire.Line("-ERR the server has sent too few replies to the transaction")
 		default:

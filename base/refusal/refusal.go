@@ -64,8 +64,13 @@ func isCheck(code Code, command string) bool {
 	case "replconf", "psync", "shared": // other servers
 		return true
 	}
-	// Proxies and client libraries send these as the application's user, and do without them.
-	return code == NoPerm && slices.Contains([]string{"cluster|myid", "client|id", "client|setname", "client|setinfo"}, command)
+	switch command {
+	case "cluster|myid", "client|id": // a proxy's handshake, also on the connection that finds out whether a password is needed
+		return true
+	case "client|setname", "client|setinfo": // proxies and client libraries do without them
+		return code == NoPerm
+	}
+	return false
 }
 
 // IsTool reports whether a connection's name is that of one of kvorum's programs, or of a Sentinel.

@@ -39,14 +39,19 @@ func TestStatusNotesTheRefusalsOfApplicationsOnly(t *testing.T) {
 		const proxy = "b.test:6629"
 
 		send(proxy, "right", "SET", "key", "value")
-		l.Tool("verify %s", a.Address())
-		_, err := l.Apply()
+		send(proxy, "", "PING") // a load balancer, for which the proxy asks a server whether it needs a password
+		_, err := l.Tool("verify %s", a.Address())
+		l.Must(err)
+		_, err = l.Apply()
 		l.Must(err)
 		l.Must(l.Hosts[1].Run("restart"))
 		l.Await(l.Settled)
 		wantNotes()
-		wantNotes()
+		wantNotes() // nor has the first status caused any
 
+		for _, h := range l.Hosts {
+			h.Provoked = "app"
+		}
 		send(proxy, "wrong")
 		send(proxy, "", "GET", "key")
 		send(a.Address(), "right", "CONFIG", "SET", "maxmemory", "0")

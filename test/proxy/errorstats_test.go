@@ -48,14 +48,17 @@ func TestOwnErrorsAreCountedOnceAndLoggedRarely(t *testing.T) {
 		c.Await("SET b hidden", "CROSSSLOT")
 		c.Await("EXEC", "EXECABORT")
 	}
+	c.Want("MULTI", "OK")
+	c.Want("CLIENT NO-EVICT hidden", "QUEUED")
+	c.Await("EXEC", "ERR syntax")
 	c.Want("SET a hidden", "OK")
 	c.Await("LPOP a", "WRONGTYPE")    // a server's error
 	c.Await("BLPOP a 1", "WRONGTYPE") // a server's error that a job passes on
 
 	c.wantInfo("errorstat_CROSSSLOT:count=3", "errorstat_EXECABORT:count=3", "errorstat_NOPERM:count=2", "errorstat_NOAUTH:count=1",
-		"errorstat_WRONGPASS:count=1", "errorstat_WRONGTYPE:count=2", "proxy_error_replies:11",
+		"errorstat_WRONGPASS:count=1", "errorstat_WRONGTYPE:count=2", "proxy_error_replies:12",
 		"acl_access_denied_auth:1", "acl_access_denied_cmd:1", "acl_access_denied_key:1", "proxy_last_noauth:", "proxy_last_wrongpass:")
-	c.wantInfo(fmt.Sprint("total_error_replies:", 11+kvclient.ParseInfo(string(talk.Dial(t, d.masters[0]).Must("INFO").Str)).Number("total_error_replies")))
+	c.wantInfo(fmt.Sprint("total_error_replies:", 12+kvclient.ParseInfo(string(talk.Dial(t, d.masters[0]).Must("INFO").Str)).Number("total_error_replies")))
 
 	awaitLog(t, d.log, "replied EXECABORT to EXEC")
 	log := d.log.Text()
