@@ -203,6 +203,9 @@ type ClientHost interface {
 	CloseFlooded(s *Session, size int) bool
 	// CloseClient ends the connection of another client. In visit of EachClient.
 	CloseClient(s *Session)
+	// FenceClients keeps the clients that match away from the data, except the caller me. By a handler that runs exclusively. Its Task must
+	// call each, which does what EachClient does for these clients, and close them in visit. matches is called on any goroutine.
+	FenceClients(me *Session, matches func(*Session) bool) (each func(visit func(*Session)))
 	// NoteSentinelKill says that a Sentinel disconnects clients, as it does when the master has changed. Anywhere.
 	NoteSentinelKill()
 	// BufferBytes returns the memory of a session's connection buffers. By the

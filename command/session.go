@@ -219,6 +219,8 @@ type Unfinished struct {
 	ShowsNoData bool // and its error does not depend on the data, so it waits for no commit
 	Unleased    bool // a long write has ended after the cluster lease, so its client must not get the reply
 
+	Cancel func() // keeps a long command that has not begun from ever doing so; nil for other commands. Any goroutine.
+
 	BriefTask bool // Spec.BriefTask; for EXEC, whether this is true of all commands that have left the rest to a Task
 
 	Near   Near // carries the Task; nil: a goroutine does
@@ -255,7 +257,7 @@ const pushesKept = 4 << 10
 // Peer is what commands can learn about the connection of a session.
 type Peer interface {
 	RemoteAddr() string // on any goroutine; all others on the client's loop
-	LocalAddr() string
+	LocalAddr() string  // on any goroutine after the first call
 	FD() int
 	InputBuffered() int
 	InputFree() int // free bytes behind the buffered input

@@ -266,6 +266,8 @@ type Spec struct {
 	// BriefTask says that the client's loop may run the command's Task: it takes microseconds and waits for nothing, or asks
 	// for Unfinished.Repeat. In a transaction the Task may run twice, because another one has asked for it.
 	BriefTask bool
+	// ExclusiveInTxn says that a transaction with the command runs exclusively, although its Mode is LocksKeys.
+	ExclusiveInTxn bool
 
 	// Guard returns the error text for a client that may not use the command at all, "" if it may.
 	// It is called after the number of arguments was checked and before anything else. Exclusive

@@ -69,13 +69,13 @@ func (ad *admission) publishesToGroup(s *command.Session, spec *command.Spec, fl
 }
 
 // revokes is forbids for a request that was admitted in a state, and has then waited for the gate. Whoever had the gate before may have
-// paused or demoted the server.
+// paused or demoted the server, or killed the client.
 func (ad *admission) revokes(admittedIn uint32, s *command.Session, spec *command.Spec, args [][]byte) bool {
 	flags := spec.Flags
 	if spec.RunsScripts {
 		flags = ad.scriptFlags
 	}
-	return ad.unusual != admittedIn && ad.forbids(s, spec, flags, args)
+	return (ad.unusual != admittedIn || ad.unusual&killing != 0) && ad.forbids(s, spec, flags, args)
 }
 
 // decide returns the verdict on a request with these flags, and notes in the session if the request needs another server. more are the
@@ -150,6 +150,7 @@ func (ad *admission) factsOf(s *command.Session, spec *command.Spec, flags comma
 		fromMonitor.when(s.Flags&(command.Monitor|command.Replica) != 0) |
 		fromSubscriber.when(forbiddenWhileSubscribed(s, spec)) |
 		fromFormer.when(s.Flags&command.TakesForMaster != 0 && !s.IsSentinel()) |
+		fromVictim.when(ad.unusual&killing != 0 && ad.awaitsKill(s, dataFlags(s, spec, flags) != 0, message)) |
 		redirectable.when(ad.unusual&replica != 0 && s.Flags&command.TakesRedirect != 0 && ad.findRedirect(s, some)) |
 		isWrite.when(some&command.Write != 0) |
 		propagates.when(some&(command.Write|command.MayReplicate) != 0 || (message && ad.relaysMessages())) |
@@ -166,6 +167,12 @@ func (ad *admission) factsOf(s *command.Session, spec *command.Spec, flags comma
 		allowsBusy.when(every&command.AllowBusy != 0) |
 		staleInGroup.when(ad.unusual&stale != 0 && ad.groupAllowsStale(s, spec)) |
 		quorumExempt.when(clusterReplica || ad.promisesNothing(s, spec))
+}
+
+// awaitsKill reports whether a request has to wait for the end of its client. Other requests than these pass, and so do the messages of a
+// Sentinel: the Tasks before the kill may need other servers, and a Sentinel's PING must not wait for them.
+func (ad *admission) awaitsKill(s *command.Session, usesData, publishes bool) bool {
+	return (usesData || publishes && !s.IsSentinel()) && ad.e.AwaitsKill(s)
 }
 
 // isRecovery reports whether a restarted master asks for the stream. It needs the data of a replica whose link is down, and replication

@@ -30,6 +30,7 @@ const (
 	fromMonitor                             // a monitor or a replica
 	fromSubscriber                          // a RESP2 subscriber, who gets an error for this command anyway
 	fromFormer                              // a client, but no Sentinel, that takes this replica for the master of its group
+	fromVictim                              // a client that CLIENT KILL is about to close; only known if the request uses the data or publishes
 	redirectable                            // a client with CLIENT CAPA redirect, and a known master should serve the command
 
 	// What it does. EXEC does what its commands do.
@@ -126,6 +127,8 @@ var admissionRules = [...]admissionRule{
 	// To Redis a monitor is a sort of replica: never paused, without access to keys.
 	{arrived, always, fromMonitor | usesKeyspace, 0, rejectMonitor},
 	{arrived, always, fromMonitor, 0, mayRun},
+
+	{starting, killing, fromVictim, 0, mustWait},
 
 	{starting, fenced, usesData, 0, rejectFenced},
 	{starting, fenced, publishes, 0, rejectFenced},

@@ -41,6 +41,8 @@ func TestEveryStateInEveryPhase(t *testing.T) {
 		{state: replica, more: fromFormer | publishes,
 			read:  byPhase{rejectReadOnly, rejectReadOnly, run, run, run, run, rejectReadOnly},
 			write: byPhase{rejectReadOnly, rejectReadOnly, run, run, run, run, rejectReadOnly}},
+		{state: killing},
+		{state: killing, more: fromVictim, read: byPhase{wait, wait}, write: byPhase{wait, wait}},
 		{state: promoted},
 		{state: promoted | replica | readOnly, write: byPhase{wait, wait, run, rejectReadOnly, wait, rejectScriptReplica, rejectReadOnly}},
 		{state: promoted | replica, more: publishes},

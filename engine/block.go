@@ -32,7 +32,7 @@ func (wq *waiterQueue) wait(s *command.Session) {
 	if !ok {
 		return
 	}
-	b := &command.Waiter{Sess: s, Copy: *s, Spec: c.Spec, UntilMs: until, AgainMs: again}
+	b := &command.Waiter{Sess: s, Copy: copyForOthers(s), Spec: c.Spec, UntilMs: until, AgainMs: again}
 	b.Owner = b
 	b.Copy.Ran = 0
 	b.Gone = c.Spec.WaitsGone
@@ -159,7 +159,7 @@ func (wq *waiterQueue) serveLate() {
 // tells that it takes a lock more or waits for the handover of its slot, againMs what the handler has passed to BlockAgainAt.
 func (wq *waiterQueue) serveOne(b *command.Waiter) (served, short bool, againMs int64) {
 	// COMPAT: acl-waiting: its connection is about to end.
-	if b.Copy.User.Gone() {
+	if b.Copy.User.Gone() || wq.e.AwaitsKill(&b.Copy) {
 		return false, false, 0
 	}
 	away := wq.w.route.ofWaiter(b)

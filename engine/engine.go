@@ -158,7 +158,8 @@ type Engine struct {
 	mu            sync.Mutex
 	workers       []*Worker
 	nextID        atomic.Uint64
-	unusual       atomic.Uint32                // bits of serverstate.go
+	unusual       atomic.Uint32 // bits of serverstate.go
+	kills         kills
 	hot           atomic.Pointer[load.HotKeys] // counters of HOTKEYS; nil unless keys are being counted
 	pauseEnd      atomic.Int64                 // Unix ms until which CLIENT PAUSE lasts
 	noWrite       atomic.Pointer[string]

@@ -121,6 +121,7 @@ type offLoop struct {
 	sess      command.Session // a copy
 	spec      *command.Spec
 	args      [][]byte     // copies of the arguments
+	canceled  atomic.Bool  // the server has closed the client: Unfinished.Cancel
 	near      command.Near // carries the Task; nil: a goroutine does
 	abandoned atomic.Bool
 
@@ -147,7 +148,7 @@ func (w *Worker) goOff(near command.Near) bool {
 	if inExec && w.transaction.changesLater() || near != nil && !w.e.KS.Pins.TryAdd(c.Keys, true) {
 		return false
 	}
-	o := &offLoop{e: w.e, sess: *c.Sess, spec: c.Spec, near: near, pinned: near != nil}
+	o := &offLoop{e: w.e, sess: copyForOthers(c.Sess), spec: c.Spec, near: near, pinned: near != nil}
 	if !inExec && w.LendInput != nil && w.batch.runningSize() >= lendMin && w.LendInput() {
 		o.args = slices.Clone(c.Args)
 	} else {
@@ -171,7 +172,7 @@ func (w *Worker) goOff(near command.Near) bool {
 			abandon = func() { other(); o.abandoned.Store(true) }
 		}
 	} else {
-		w.left = &command.Unfinished{Spec: o.spec, Args: o.args, Near: near}
+		w.left = &command.Unfinished{Spec: o.spec, Args: o.args, Near: near, Cancel: func() { o.canceled.Store(true) }}
 		o.sess.Unfinished = w.left
 	}
 	o.raw, o.stream = w.master.takeRaw(), &w.master
@@ -400,6 +401,9 @@ func (o *offLoop) readmit() string {
 		if v == mustWait {
 			text = route.Wait
 		}
+	}
+	if o.canceled.Load() {
+		return errAbandoned
 	}
 	if text == route.Wait && o.abandoned.Load() {
 		return errAbandoned // a shutdown does not wait for the end of an election

@@ -35,6 +35,7 @@ const (
 	diskStalled                     // the PING of a Sentinel is refused
 	witness                         // commands with data, and those of replication, are refused
 	promoted                        // what only a replica would refuse is postponed: see SetPromoted
+	killing                         // the victims of a CLIENT KILL must not use the data: see Kill
 
 	noQuorum = undecided | unconfirmed | quorumLost
 	paused   = pausedWrites | pausedAll

@@ -206,7 +206,7 @@ func (tx *transaction) unlock(exclusive bool) {
 func needsExclusive(q *command.Queued) bool {
 	switch q.Spec.Mode {
 	case command.LocksKeys:
-		return false
+		return q.Spec.ExclusiveInTxn
 	case command.FindsKeys:
 		return q.Spec.Finds(q.Args)
 	}

@@ -27,6 +27,23 @@ func (f *Frontend) EachClient(visit func(*command.Session)) {
 	}
 }
 
+// FenceClients implements command.ClientHost.
+func (f *Frontend) FenceClients(me *command.Session, matches func(*command.Session) bool) (each func(visit func(*command.Session))) {
+	kill := f.eng.BeginKill(me, matches)
+	return func(visit func(*command.Session)) {
+		defer kill.End()
+		kill.Seal()
+		f.EachClient(func(s *command.Session) {
+			if kill.IsVictim(s) {
+				visit(s)
+			}
+		})
+		for _, state := range f.loops {
+			state.run(func() {}) // a blocked client stops waiting at the end of its loop's round
+		}
+	}
+}
+
 // each calls visit for the sessions of a loop, in slices. Not to be called on a loop.
 func (state *loopState) each(visit func(*command.Session)) {
 	var clients []*Client
@@ -91,6 +108,9 @@ type Closer interface {
 func (f *Frontend) CloseClient(sess *command.Session) {
 	switch c := sess.Peer.(type) {
 	case *netloop.Conn:
+		if u := sess.Unfinished; u != nil && u.Cancel != nil {
+			u.Cancel()
+		}
 		if cl := c.Data.(*Client); f.stall.get() != NoStall && f.eng.IsReplica() {
 			cl.closeWhenSettled() // Sentinels send CLIENT KILL together with REPLICAOF
 		} else {

@@ -214,6 +214,8 @@ func (h handler) halt(cl *Client, held bool) (goesOn bool) {
 		cl.Conn.Park() // wake resumes it; the request is served even if the client has disconnected by then
 	case cl.Flags&command.Paced != 0:
 		state.enqueuePaced(cl)
+	case cl.Flags&command.Postponed != 0 && h.f.eng.AwaitsKill(cl.Session):
+		cl.Conn.Park() // the Task of CLIENT KILL closes it
 	case cl.Flags&command.Postponed != 0:
 		state.postpone(cl)
 	case cl.Flags&command.Blocked != 0:

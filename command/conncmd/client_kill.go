@@ -41,7 +41,7 @@ var clientKillSpec = &command.Spec{
 			}, newerFilters("normal", "master", "primary", "slave", "replica", "pubsub")...)},
 		}},
 	},
-	Handler: clientKill,
+	Handler: clientKill, ExclusiveInTxn: true,
 }
 
 func clientKill(c *command.Ctx) {
@@ -53,15 +53,13 @@ func clientKill(c *command.Ctx) {
 		return
 	}
 	host, me := c.Host, c.Sess
+	eachVictim := victimsOf(c, &f)
 	if me.IsSentinel() {
 		host.Clients.NoteSentinelKill()
 	}
 	c.Sess.Task = func(w *resp.Writer) {
 		killed := 0
-		host.Clients.EachClient(func(s *command.Session) {
-			if !f.passes(s, me) {
-				return
-			}
+		eachVictim(func(s *command.Session) {
 			killed++
 			if s == me {
 				s.Flags |= command.CloseAfterReply // a client that kills itself still gets its reply
@@ -77,5 +75,22 @@ func clientKill(c *command.Ctx) {
 		default:
 			w.OK()
 		}
+	}
+}
+
+// victimsOf returns the function by which the Task visits the clients that pass a filter. In a transaction they use no data from now on,
+// because the Task runs only when all its commands have. That of a replica or an AOF never runs.
+func victimsOf(c *command.Ctx, f *clientFilter) (each func(visit func(*command.Session))) {
+	clients, me := c.Host.Clients, c.Sess
+	matches := func(s *command.Session) bool { return f.passes(s, me) }
+	if me.Flags&(command.InExec|command.Replica|command.Internal) == command.InExec {
+		return clients.FenceClients(me, matches)
+	}
+	return func(visit func(*command.Session)) {
+		clients.EachClient(func(s *command.Session) {
+			if matches(s) {
+				visit(s)
+			}
+		})
 	}
 }
