@@ -72,21 +72,16 @@ func (j *job) askEach(backends []*backend.Backend, e *subrequest) (replies [][]b
 
 // askAll has all masters execute a request, and returns their replies. The successor of a master that fails meanwhile is asked, too.
 func (j *job) askAll(reads bool, args [][]byte) [][]byte {
-	return j.askAllFor(newSubrequest(nil, reads, args...), nil, nil)
+	return j.askAllFor(newSubrequest(nil, reads, args...), nil)
 }
 
-// askAllFor does what askAll does for a subrequest. The servers in more get it, too, and those in except do not.
-func (j *job) askAllFor(e *subrequest, more, except []*backend.Backend) [][]byte {
+// askAllFor does what askAll does for a subrequest. The servers in except do not get it.
+func (j *job) askAllFor(e *subrequest, except []*backend.Backend) [][]byte {
 	b := j.loopPool
 	answers := map[*backend.Backend][]byte{}
 	for try := 0; ; try++ {
 		j.awaitRelease()
 		tried, masters := b.layout, slices.DeleteFunc(slices.Clone(b.group.Masters), func(p *backend.Backend) bool { return hasAddress(except, p.Address()) })
-		for _, p := range more {
-			if !hasAddress(masters, p.Address()) {
-				masters = append(masters, p)
-			}
-		}
 		open := slices.DeleteFunc(slices.Clone(masters), func(p *backend.Backend) bool { return answers[p] != nil })
 		replies, why := j.askEach(open, e)
 		var failure []byte
@@ -141,7 +136,7 @@ func (j *job) flush(_ *rule, args [][]byte) []byte {
 		return problem
 	}
 	targets := before.targets()
-	answers := j.askAllFor(e, nil, targets)
+	answers := j.askAllFor(e, targets)
 	if problem := failure(answers); problem != nil {
 		return problem
 	}

@@ -82,7 +82,7 @@ func special() map[string]rule {
 	}
 	publish := rule{way: published, txn: atServer, first: 1}
 	read := rule{way: inSteps, txn: ownConn, steps: (*job).waitForKeys, direct: readsAtOnce}
-	wait := rule{way: inSteps, txn: ownConn, steps: (*job).waitForReplicas}
+	wait := steps((*job).waitForReplicas)
 	return map[string]rule{
 		"mget": split(order.Elements, 1), "mset": split(order.First, 2),
 		"json.mget": {way: inParts, txn: atServer, merge: order.Elements, step: 1, tail: 1}, "json.mset": split(order.First, 3),

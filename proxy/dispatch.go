@@ -130,6 +130,10 @@ func (s *session) toKeys(r *rule, in []byte, from, to int) {
 	} else if r.reads {
 		place = s.layout.placeOf(s.loopPool.anyKey())
 	}
+	if s.layout.stampsElements(r) {
+		s.scanElements(r, place, in)
+		return
+	}
 	s.forward(r, place, in, from, to)
 }
 

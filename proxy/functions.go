@@ -1,16 +1,16 @@
 package proxy
 
 import (
+	"bytes"
 	"sync"
 	"time"
 
 	"kvorum/base/ascii"
-	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
 )
 
-// To check FCALL without keys (scriptkeyless.go) the proxy needs the source of the function. A pool fetches all libraries at most once in
-// functionsTTL, by the job of one client. Other clients do not wait for it: they use the previous table, or go unchecked if there is none.
+// To check FCALL without keys (scriptkeyless.go) the proxy needs the source of the function. A pool fetches all libraries once in functionsTTL,
+// by the job of one client, while other clients use the previous table. A call of a function that the table lacks always fetches them.
 
 // functionsTTL is how long a change of the libraries may go unnoticed that has not passed through this proxy.
 const functionsTTL = time.Second
@@ -18,16 +18,15 @@ const functionsTTL = time.Second
 // functionTable is what a pool knows of the functions at its servers. It never changes.
 type functionTable struct {
 	reaches map[string]func() *reach // by name in lower case; a library is scanned when it is first called
-	unknown bool                     // the server has not listed its libraries
 	expires int64                    // netloop.Server.Mono
 }
 
-// reach returns what a function calls.
+// reach returns what a function calls; nil if the table does not have it.
 func (t *functionTable) reach(name []byte) *reach {
 	if scan := t.reaches[ascii.Lower(string(name))]; scan != nil {
 		return scan()
 	}
-	return &reach{unsure: t.unknown}
+	return nil
 }
 
 // cachedFunctions returns the pool's table; nil if it has to be fetched.
@@ -38,48 +37,40 @@ func (b *loopPool) cachedFunctions() *functionTable {
 	return nil
 }
 
-// functions returns the pool's table, and fetches it if it has expired.
-func (j *job) functions() *functionTable {
+// findFunctionReach returns what the function of FCALL calls; nil if it does not exist, or if no server has answered, which problem says.
+func (j *job) findFunctionReach(_ *rule, args [][]byte) (calls *reach, problem []byte) {
 	cache := &j.loopPool.pool.scripts.functions
 	old, interim := cache.Load(), &functionTable{}
 	if old != nil {
-		if j.loop.now() < old.expires {
-			return old
+		calls = old.reach(args[1])
+		if calls != nil && j.loop.now() < old.expires {
+			return calls, nil
 		}
 		*interim = *old
 	}
 	interim.expires = j.loop.now() + int64(functionsTTL)
-	claimed := cache.CompareAndSwap(old, interim)
-	if !claimed {
-		return j.functions()
+	cache.CompareAndSwap(old, interim) // fails if another client fetches them, too
+	libraries, problem := j.askForSource("FUNCTION", "LIST", "WITHCODE")
+	if problem != nil {
+		return calls, problem
 	}
-	fetched := j.fetchFunctions()
+	if wire.IsError(libraries) && !bytes.HasPrefix(libraries, []byte("-ERR unknown command")) { // Redis 6 has no functions
+		return &reach{hidden: true}, nil
+	}
+	fetched := j.loop.proxy.functionTableOf(libraries)
 	fetched.expires = j.loop.now() + int64(functionsTTL)
 	cache.CompareAndSwap(interim, fetched) // fails if the libraries have changed meanwhile
-	return fetched
+	return fetched.reach(args[1]), nil
 }
 
-// fetchFunctions asks a server for the source of its libraries. It does not wait for a failover.
-func (j *job) fetchFunctions() *functionTable {
-	key := j.liveKey(backend.Kind{Proto: 2}, j.loopPool.anyKey())
-	list := func(who *backend.Login) []byte {
-		e := newSubrequest(key, true, wire.Words("FUNCTION", "LIST", "WITHCODE")...)
-		e.noWait = true
-		return j.runAs(backend.Kind{Login: who, Proto: 2, Use: backend.Heavy}, e)
-	}
-	libraries := list(nil)
-	if wire.IsError(libraries) && !wire.LacksAnswer(libraries) && j.kind.Login != nil { // the client's user may have a permission that the pool's user lacks
-		libraries = list(j.kind.Login)
-	}
-
-	proxy, table := j.loop.proxy, &functionTable{reaches: map[string]func() *reach{}, unknown: wire.IsError(libraries)}
+// functionTableOf reads a reply to FUNCTION LIST WITHCODE.
+func (p *Proxy) functionTableOf(libraries []byte) *functionTable {
+	table := &functionTable{reaches: map[string]func() *reach{}}
 	for _, library := range wire.Elements(libraries) {
 		functions := wire.Elements(fieldOf(library, "functions"))
 		scan := sync.OnceValue(func() *reach {
-			found := proxy.reachOf(wire.Text(fieldOf(library, "library_code")))
-			if len(functions) > 1 { // a call may belong to another function
-				return &reach{unsure: *found != reach{}}
-			}
+			found := p.reachOf(wire.Text(fieldOf(library, "library_code")))
+			found.shared = len(functions) > 1
 			return found
 		})
 		for _, f := range functions {

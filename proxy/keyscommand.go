@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/order"
 	"kvorum/proxy/wire"
 	"kvorum/resp"
@@ -36,34 +37,81 @@ const (
 	keysPauseMax = 100 * time.Millisecond
 )
 
-// keys serves KEYS.
+// keysAttemptsMax is how often KEYS asks the masters while keys move in ways that it has not foreseen.
+const keysAttemptsMax = 4
+
+// keys serves KEYS. A migrating key is found if its target is asked after its source has answered. So the targets are asked last, and
+// afterwards the masters have to confirm that no keys have gone another way.
 func (j *job) keys(_ *rule, args [][]byte) []byte {
-	for {
-		h := j.awaitHolders(false)
-		if h.stranger != "" || h.silent != nil {
-			return h.problem()
+	before := j.awaitHolders(false)
+	last := before.targets()
+	for try := 1; ; try++ {
+		if problem := before.problem(); problem != nil {
+			return problem
 		}
-		f, stamp, e := &keyFile{}, j.loopPool.layout.stamp, newSubrequest(nil, true, args...)
+		f, e := &keyFile{}, newSubrequest(nil, true, args...)
 		e.grown = f.takeKeys
-		reply := joined(nil, j.askAllFor(e, h.outsiders(), nil), nil)
-		replaced := j.loopPool.layout.stamp != stamp || slices.ContainsFunc(f.donors, func(q *order.Question) bool { return q.Lost })
-		again := false
-		switch {
-		case wire.IsError(reply) || f.donors == nil:
-		case f.err != nil:
-			reply = wire.Error("the reply to KEYS is too long for memory, and cannot be buffered in " + os.TempDir() + ": " + logx.Reason(f.err) + "; use SCAN")
-		case replaced: // the file may have keys of a reply that does not count
-			again = true
-		default:
-			j.answer(reply)
-			reply = nil
-			j.sendKeys(f)
+		answers := j.askAllFor(e, last)
+		if problem := failure(answers); problem != nil {
+			f.close()
+			return problem
+		}
+		more, why := j.askEach(last, e)
+		answers = append(answers, more...)
+		after := j.awaitHolders(false)
+		targets, complete := after.reviewOrder(before, last)
+		if complete && !slices.Contains(why, backend.Unable) && f.belongsTo(answers) {
+			return j.replyWithKeys(f, answers, last != nil)
 		}
 		f.close()
-		if !again {
-			return reply
+		if try == keysAttemptsMax {
+			return wire.Line("-TRYAGAIN keys are moving between the masters, so KEYS could miss some: repeat it, or use SCAN")
+		}
+		j.loopPool.pool.refreshMasters()
+		before, last = after, targets
+	}
+}
+
+// reviewOrder reports whether a request has met every key, if the masters in last got it when the others had answered. before is what
+// the masters have said before the request. targets are those that should be last next time.
+func (h holders) reviewOrder(before holders, last []*backend.Backend) (targets []*backend.Backend, complete bool) {
+	complete = h.problem() == nil
+	for _, m := range h.all {
+		gained, late := m.gainedSince(before) && !m.IsReplica(), hasAddress(last, m.Backend.Address())
+		if gained {
+			targets = append(targets, m.Backend)
+		}
+		if gained && !late || late && m.lostSince(before) {
+			complete = false
 		}
 	}
+	return targets, complete
+}
+
+// replyWithKeys returns the reply to KEYS, or sends it if it is long, and closes the file. moving says that two masters may have listed
+// the same key.
+func (j *job) replyWithKeys(f *keyFile, answers [][]byte, moving bool) []byte {
+	defer f.close()
+	if moving && f.donors == nil {
+		return union(nil, answers, nil)
+	}
+	reply := joined(nil, answers, nil)
+	switch {
+	case wire.IsError(reply) || f.donors == nil:
+		return reply
+	case f.err != nil:
+		return wire.Error("the reply to KEYS is too long for memory, and cannot be buffered in " + os.TempDir() + ": " + logx.Reason(f.err) + "; use SCAN")
+	}
+	j.answer(reply)
+	j.sendKeys(f)
+	return nil
+}
+
+// belongsTo reports whether all keys in the file are from some replies. A master that has failed or was replaced may have added others.
+func (f *keyFile) belongsTo(answers [][]byte) bool {
+	return !slices.ContainsFunc(f.donors, func(q *order.Question) bool {
+		return q.Lost || !slices.ContainsFunc(answers, func(a []byte) bool { return &a[0] == &q.Reply[0] })
+	})
 }
 
 // takeKeys moves the whole keys of a long reply that has not ended to the file. The reply keeps its header.

@@ -192,9 +192,9 @@ func (s *session) completes(in []byte) bool {
 }
 
 // hasOwnKeys reports whether a request needs nothing of the proxy, and all its keys have the same slot, which is one of a set. Scripts
-// need the proxy, which loads them where they are missing.
+// need the proxy, which loads them where they are missing, and so do cursors, which it stamps.
 func (lp *loop) hasOwnKeys(r *rule, args [][]byte, own *slot.Set) bool {
-	if r.way > inParts || !r.keyed || r.spec.RunsScripts || !r.spec.ArityOK(len(args)) {
+	if r.way > inParts || !r.keyed || r.spec.RunsScripts || r.cursor || !r.spec.ArityOK(len(args)) {
 		return false
 	}
 	if r.oneKey && r.first > 0 && r.first < len(args) {

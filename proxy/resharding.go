@@ -23,8 +23,7 @@ type holder struct {
 	*nodetable.Node
 	// target says that the master may have got keys from another one: it imports a slot, or has slots or keys that the layout does not
 	// give it.
-	target   bool
-	outsider bool // the layout does not have the master
+	target bool
 }
 
 // holders is what the masters of a cluster say. It is empty outside of a cluster.
@@ -92,7 +91,7 @@ func (j *job) askHolders(idle bool) (h holders) {
 			}
 		}
 		lost.AddAll(&gone)
-		h.all = append(h.all, holder{masters[shard], own, target, false})
+		h.all = append(h.all, holder{masters[shard], own, target})
 		for i := range table {
 			n := &table[i]
 			if n == own || n.IsReplica() || n.Is("handshake") {
@@ -161,7 +160,7 @@ func (j *job) askOutsiders(listed []*nodetable.Node, known []holder, masters []*
 		}
 		info, _ := j.askAsPool(backends[i:i+1], "INFO", "keyspace")
 		hasKeys := wire.IsError(info[0]) || nodeinfo.Parse(string(wire.Text(info[0]))).Keys() > 0
-		found = append(found, holder{backends[i], own, !own.IsReplica() && (hasKeys || own.Slots.Len() > 0), true})
+		found = append(found, holder{backends[i], own, !own.IsReplica() && (hasKeys || own.Slots.Len() > 0)})
 	}
 	return found
 }
@@ -191,16 +190,6 @@ func (h holders) passOn() bool {
 func (h holders) targets() (list []*backend.Backend) {
 	for _, m := range h.all {
 		if m.target {
-			list = append(list, m.Backend)
-		}
-	}
-	return list
-}
-
-// outsiders returns the masters with keys that the layout does not have.
-func (h holders) outsiders() (list []*backend.Backend) {
-	for _, m := range h.all {
-		if m.target && m.outsider {
 			list = append(list, m.Backend)
 		}
 	}
@@ -266,16 +255,44 @@ func (b *loopPool) locate(address string) string {
 	return address
 }
 
-// awaitMovedSlots returns when the layout has the slots that have moved, or when a request may wait no longer.
-func (j *job) awaitMovedSlots() {
+// currentHolders does what awaitHolders does, and waits until the layout has the slots that have moved. It returns that layout,
+// and an error reply if not all keys can be reached.
+func (j *job) currentHolders() (h holders, l *layout, problem []byte) {
 	b := j.loopPool
-	tried := b.layout
-	if h := j.askHolders(false); !h.stale && h.stranger == "" {
-		return
-	}
 	until := b.group.WaitDeadline(j.loop.now())
-	for try := 0; b.layout.sharedStamp == tried.sharedStamp && !j.canceled && j.loop.now() < until; try++ {
+	for try := 0; ; try++ {
+		l = b.layout
+		h = j.awaitHolders(false)
+		switch problem = h.problem(); {
+		case j.canceled:
+			return h, l, errGone
+		case problem != nil || b.layout.sharedStamp != l.sharedStamp || !h.stale:
+			return h, b.layout, problem
+		case j.loop.now() >= until:
+			return h, l, []byte(errMoving)
+		}
 		b.pool.refreshMasters()
-		j.pause(try, until, b.layout)
+		j.pause(try, until, l)
 	}
+}
+
+// gainedSince reports whether a master may have got keys from another one since the masters were asked before.
+func (m holder) gainedSince(before holders) bool {
+	at := indexOfHolder(before.all, m.ID)
+	if at < 0 || m.target {
+		return m.target || before.all != nil
+	}
+	both := before.all[at].Slots
+	both.AddAll(&m.Slots)
+	return both != before.all[at].Slots
+}
+
+// lostSince reports whether a master may have given keys to another one since the masters were asked before.
+func (m holder) lostSince(before holders) bool {
+	both, migrates := m.Slots, len(m.Migrating) > 0
+	if at := indexOfHolder(before.all, m.ID); at >= 0 {
+		both.AddAll(&before.all[at].Slots)
+		migrates = migrates || len(before.all[at].Migrating) > 0
+	}
+	return migrates || both != m.Slots
 }

@@ -55,6 +55,9 @@ func (j *job) sendAgain() {
 		if !a.giveUp && !j.canceled {
 			j.served, j.delayed = nil, j.loop.now()-since
 			reply = j.execute(a.rule, a.args, bytes.Clone(a.Reply()))
+			if scan, ok := a.Tag().(*elementScan); ok {
+				scan.conn = j.identified()
+			}
 		}
 		if j.gone {
 			return

@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"slices"
 	"strconv"
+	"strings"
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
@@ -26,6 +27,11 @@ import (
 // a node reaches itself by another address than its backends do. Older proxies make it from the layout alone, some from addresses. Such a
 // plain stamp is accepted and kept, so that a scan ends during a rolling upgrade. A scan also gets one from a server that hides its run_id.
 //
+// Keys of a slot that is being migrated leave one master for another, which the scan may have passed, and the layout does not show it.
+// So if there are such targets when the last master is done, a second round goes through them. Its cursors have ten more bits, all 0:
+//
+//	((cursor of the server × number of targets + number of the target) × 1024 + stamp) × 1024
+//
 // The cursors of a pool with one fixed server are the server's own, and may need all 64 bits. For them, for plain stamps, and for stamps
 // that are equal by chance, a session remembers where its newest cursors have come from: scanMark.
 
@@ -37,23 +43,73 @@ const (
 // plainStamp returns the stamp for a checksum of a layout; it is never 0.
 func plainStamp(checksum uint32) uint64 { return 1 + uint64(checksum)%stampMax }
 
-// scanStamp returns the stamp for a cursor of the server behind k. It is never 0, nor the plain stamp that all proxies share.
-func (l *layout) scanStamp(k *backend.Conn, inner uint64) uint64 {
-	checksum := l.sharedStamp
+// scanRound is the servers that a scan goes through.
+type scanRound struct {
+	layout   *layout
+	servers  []*backend.Backend
+	checksum uint32 // of the layout and the servers
+	second   bool   // the servers are the targets of migrations
+}
+
+// firstRound returns the round over all masters.
+func (b *loopPool) firstRound() scanRound {
+	return scanRound{b.layout, b.group.Masters, b.layout.sharedStamp, false}
+}
+
+// secondRound returns the round over the targets of migrations, which may have no servers, or an error reply.
+func (j *job) secondRound() (round scanRound, problem []byte) {
+	h, l, problem := j.currentHolders()
+	round = scanRound{layout: l, checksum: l.sharedStamp, second: true}
+	slices.SortFunc(h.all, func(a, b holder) int { return strings.Compare(a.ID, b.ID) }) // all proxies have the same order
+	for _, m := range h.all {
+		if m.target {
+			round.servers = append(round.servers, m.Backend)
+			round.checksum = crc32.Update(round.checksum, crc32.IEEETable, []byte(m.ID))
+		}
+	}
+	return round, problem
+}
+
+// inSecondRound reports whether a cursor belongs to a second round.
+func inSecondRound(cursor uint64) bool { return cursor != 0 && cursor&stampMax == 0 }
+
+// shift returns the number of bits below the stamp.
+func (r *scanRound) shift() int {
+	if r.second {
+		return stampBits
+	}
+	return 0
+}
+
+// decode returns the parts of a cursor: the number of the server, its own cursor, and the stamp.
+func (r *scanRound) decode(cursor uint64) (at, inner, stamp uint64) {
+	count, position := uint64(len(r.servers)), cursor>>r.shift()>>stampBits
+	return position % count, position / count, cursor >> r.shift() & stampMax
+}
+
+// encode is the inverse of decode; ok is false if the parts need more than 64 bits.
+func (r *scanRound) encode(at, inner, stamp uint64) (cursor uint64, ok bool) {
+	count := uint64(len(r.servers))
+	return ((inner*count+at)<<stampBits | stamp) << r.shift(), bits.Len64(inner)+bits.Len64(count)+stampBits+r.shift() <= 64
+}
+
+// stamp returns the stamp for a cursor of the server behind k. It is never 0, nor the plain stamp that all proxies share.
+func (r *scanRound) stamp(k *backend.Conn, inner uint64) uint64 {
+	checksum := r.checksum
 	if inner != 0 { // 0 means the same to every process
 		checksum = crc32.Update(checksum, crc32.IEEETable, []byte(k.RunID))
 	}
-	return 1 + (plainStamp(l.sharedStamp)+uint64(checksum)%(stampMax-1))%stampMax
+	return 1 + (plainStamp(r.checksum)+uint64(checksum)%(stampMax-1))%stampMax
 }
 
-// checkStamp reports whether a cursor that has been sent through k has its meaning there, and whether its stamp is a plain one.
-func (l *layout) checkStamp(cursor, inner uint64, k *backend.Conn) (valid, plain bool) {
-	stamp := cursor & stampMax
+// check reports whether a cursor that has been sent through k has its meaning there, and whether its stamp is a plain one.
+func (r *scanRound) check(cursor uint64, k *backend.Conn) (valid, plain bool) {
+	_, inner, stamp := r.decode(cursor)
 	identified := inner == 0 || k.RunID != "" // the beginning of a server's scan needs no identity
-	if cursor == 0 || identified && cursor > stampMax && stamp == l.scanStamp(k, inner) {
+	if cursor == 0 || identified && cursor > stampMax && stamp == r.stamp(k, inner) {
 		return true, false
 	}
-	plain = stamp == plainStamp(l.sharedStamp) || stamp == plainStamp(l.stamp)
+	plain = stamp == plainStamp(r.checksum) || !r.second && stamp == plainStamp(r.layout.stamp)
 	return plain, plain
 }
 
@@ -70,14 +126,20 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 	}
 	var keys [][]byte
 	for try, wanted := 0, scanCount(args); ; {
-		l, masters := b.layout, b.group.Masters
-		count := uint64(len(masters))
-		at, inner := (cursor>>stampBits)%count, (cursor>>stampBits)/count
+		round, problem := j.roundOf(cursor)
+		if problem != nil {
+			return problem
+		}
+		if round.servers == nil { // the migrations are over
+			cursor = 0
+			continue
+		}
+		at, inner, stamp := round.decode(cursor)
 		args[1] = strconv.AppendUint(nil, inner, 10)
-		e := newSubrequest(nil, true, args...)
+		e, p := newSubrequest(nil, true, args...), round.servers[at]
 		j.served = nil
-		reply, why := j.attempt(e, masters[at])
-		if why != backend.NotRefused && j.prepareAgain(e, masters[at], reply, why, try, l) {
+		reply, why := j.attempt(e, p)
+		if why != backend.NotRefused && j.prepareAgain(e, p, reply, why, try, round.layout) {
 			try++
 			continue
 		}
@@ -85,11 +147,11 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 		if k == nil || why != backend.NotRefused {
 			return reply
 		}
-		next, found, ok := parseScanReply(reply)
+		next, found, ok := cutCursor(reply)
 		if inner != 0 || next != 0 {
 			j.askRunID(k)
 		}
-		valid, plain := l.checkStamp(cursor, inner, k)
+		valid, plain := round.check(cursor, k)
 		if !mark.holdsAt(k) || !valid {
 			cursor = 0
 			continue
@@ -101,29 +163,53 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 		if next == 0 {
 			at++
 		}
-		if bits.Len64(next)+bits.Len64(count)+stampBits > 64 {
-			return wire.Error("the cursor of server " + masters[at].Server.Title + " is too large for the proxy")
+		switch {
+		case plain: // it is kept
+		case next != 0 && k.HidesRunID():
+			stamp = plainStamp(round.checksum)
+		default:
+			stamp = round.stamp(k, next)
 		}
-		stamp := l.scanStamp(k, next)
-		if plain {
-			stamp = cursor & stampMax
-		} else if next != 0 && k.HidesRunID() {
-			stamp = plainStamp(l.sharedStamp)
+		cursor, ok = round.encode(at, next, stamp)
+		if !ok {
+			return wire.Error("the cursor of server " + p.Server.Title + " is too large for the proxy")
 		}
-		cursor = (next*count+at)<<stampBits | stamp
-		if at == count {
-			j.awaitMovedSlots()
-			cursor = 0
-			if b.layout.sharedStamp != l.sharedStamp {
+		if at == uint64(len(round.servers)) {
+			var ended bool
+			cursor, ended, problem = j.afterRound(round)
+			if problem != nil {
+				return problem
+			}
+			if cursor == 0 && !ended {
 				continue
 			}
 		}
 		if cursor == 0 || next != 0 || len(keys) >= wanted {
 			j.moveScanMark(mark, cursor, next, k)
-			reply = resp.AppendBulk(resp.AppendArrayHead(nil, 2), strconv.AppendUint(nil, cursor, 10))
-			return append(resp.AppendArrayHead(reply, len(keys)), bytes.Join(keys, nil)...)
+			return append(resp.AppendArrayHead(appendScanHead(nil, cursor), len(keys)), bytes.Join(keys, nil)...)
 		}
 	}
+}
+
+// roundOf returns the round that a cursor belongs to, or an error reply.
+func (j *job) roundOf(cursor uint64) (round scanRound, problem []byte) {
+	if inSecondRound(cursor) {
+		return j.secondRound()
+	}
+	return j.loopPool.firstRound(), nil
+}
+
+// afterRound returns the cursor with which a scan goes on when it has passed all servers of a round, unless it has ended or failed.
+func (j *job) afterRound(done scanRound) (cursor uint64, ended bool, problem []byte) {
+	next, problem := j.secondRound()
+	switch {
+	case problem != nil || next.layout.sharedStamp != done.layout.sharedStamp:
+		return 0, false, problem
+	case done.second || next.servers == nil: // a migration that has begun since the first round has only keys that it has seen
+		return 0, true, nil
+	}
+	cursor, _ = next.encode(0, 0, next.stamp(nil, 0))
+	return cursor, false, nil
 }
 
 // scanOnlyServer serves SCAN in a pool with one fixed server.
@@ -131,7 +217,7 @@ func (j *job) scanOnlyServer(args [][]byte, mark scanMark) []byte {
 	for {
 		j.served = nil
 		reply := j.run(newSubrequest(j.loopPool.anyKey(), true, args...))
-		next, _, ok := parseScanReply(reply)
+		next, _, ok := cutCursor(reply)
 		k := j.served
 		if !ok || k == nil {
 			return reply
@@ -145,16 +231,6 @@ func (j *job) scanOnlyServer(args [][]byte, mark scanMark) []byte {
 		}
 		args[1] = []byte("0")
 	}
-}
-
-// parseScanReply returns the cursor and the array of keys in a server's reply; ok is false for an error.
-func parseScanReply(reply []byte) (cursor uint64, keys []byte, ok bool) {
-	pair := wire.Elements(reply)
-	if len(pair) != 2 {
-		return 0, nil, false
-	}
-	cursor, _ = strconv.ParseUint(string(wire.Text(pair[0])), 10, 64) // what is no number ends the scan of this server
-	return cursor, pair[1], true
 }
 
 // askRunID fills in the RunID of a connection, if its server tells it.

@@ -16,6 +16,8 @@ type reach struct {
 	keyspace *command.Spec // a command that uses all keys of a database; nil if there is none
 	keyed    *command.Spec // a command that names keys; nil if there is none
 	unsure   bool          // the script may call other commands, too
+	shared   bool          // the source is a library with several functions
+	hidden   bool          // the servers do not show the source
 }
 
 // reachOf returns the reach of a Lua source. Cost: one pass over it.

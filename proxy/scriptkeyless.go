@@ -1,9 +1,11 @@
 package proxy
 
 import (
+	"bytes"
 	"cmp"
 
 	"kvorum/base/ascii"
+	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
 )
 
@@ -14,10 +16,10 @@ import (
 //	KEYS, SCAN, DBSIZE, FLUSHDB, ...   is refused
 //	a command with keys                is treated as one with keys of several servers; a cluster node checks the keys itself
 //	nothing of these                   goes to any master
-//	the proxy cannot tell              goes to any master, and the log has a warning
+//	the proxy cannot tell              is refused, unless the keys of a transaction choose the master
 //
-// The proxy cannot tell if a name is computed, if it does not have the source, and for a call in a library with several functions, which
-// may belong to another one. A pool that is going to move counts the requests that will fail in the cluster.
+// The proxy cannot tell if a name is computed, or if it may not list the functions. A function counts with all calls of its library. A script
+// whose source no server shows counts as unknown: after NOSCRIPT the client sends the source. A pool that is going to move counts the requests that will fail in the cluster.
 //
 // COMPAT: proxy-keyless: a server runs all of them.
 
@@ -69,8 +71,12 @@ func isFunctionCall(r *rule) bool { return !r.byText && !r.byName }
 
 // runKeyless serves a request without keys about which the servers have to be asked first.
 func (j *job) runKeyless(r *rule, args [][]byte) []byte {
-	if refusal := j.checkKeyless(r, args, false); refusal != nil {
+	refusal, absent := j.checkKeyless(r, args, false)
+	if refusal != nil {
 		return refusal
+	}
+	if absent {
+		return j.run(newSubrequest(j.loopPool.anyKey(), true, callOfNothing(args)...))
 	}
 	if r.byText {
 		j.noteEval(r, args[1])
@@ -81,21 +87,67 @@ func (j *job) runKeyless(r *rule, args [][]byte) []byte {
 	return j.execute(r, args, nil)
 }
 
-// checkKeyless does what refuseKeyless does, and finds the source of the script or the function.
-func (j *job) checkKeyless(r *rule, args [][]byte, placed bool) (refusal []byte) {
+// callOfNothing returns a call that fails with the server's own error for an unknown script or function. The client's call would run
+// unchecked if somebody loaded the code first.
+func callOfNothing(args [][]byte) [][]byte {
+	const shaDigits = 40
+	return append([][]byte{args[0], bytes.Repeat([]byte("-"), shaDigits)}, args[2:]...)
+}
+
+// checkKeyless does what refuseKeyless does, and finds the source of the script or the function. absent says that there is none, and that
+// callOfNothing has to be sent instead.
+func (j *job) checkKeyless(r *rule, args [][]byte, placed bool) (refusal []byte, absent bool) {
 	if j.loopPool.group.Masters[0] == j.loopPool.group.Nobody { // a failover of another master must not delay the call
 		j.awaitMasters()
 	}
-	switch {
-	case !j.loopPool.readsScripts():
-		return nil
-	case isFunctionCall(r):
-		return j.refuseKeyless(r, args, j.functions().reach(args[1]), placed)
+	if !j.loopPool.readsScripts() {
+		return nil, false
 	}
-	return j.refuseKeyless(r, args, j.loopPool.scriptReach(r, args), placed)
+	find := j.findScriptReach
+	if isFunctionCall(r) {
+		find = j.findFunctionReach
+	}
+	calls, problem := find(r, args)
+	if calls != nil {
+		return j.refuseKeyless(r, args, calls, placed), false
+	}
+	if placed || len(j.loopPool.group.Masters) == 1 {
+		return nil, false
+	}
+	return problem, problem == nil
 }
 
-// scriptReach returns what the script of EVAL or EVALSHA calls.
+// findScriptReach does what scriptReach does, and asks a server for a source that the proxy lacks. problem says that none has answered.
+func (j *job) findScriptReach(r *rule, args [][]byte) (calls *reach, problem []byte) {
+	b := j.loopPool
+	if calls = b.scriptReach(r, args); calls != nil {
+		return calls, nil
+	}
+	source, problem := j.askForSource("SCRIPT", "SHOW", string(args[1]))
+	if bytes.HasPrefix(source, []byte("$")) {
+		b.noteScript(wire.Text(source))
+	}
+	return b.scriptReach(r, args), problem
+}
+
+// askForSource returns the reply of a master to a request that shows code, which may be an error; or a problem, if none can answer now.
+func (j *job) askForSource(words ...string) (reply, problem []byte) {
+	key := j.liveKey(backend.Kind{Proto: 2}, placeholder)
+	ask := func(who *backend.Login) []byte {
+		return j.runAs(backend.Kind{Login: who, Proto: 2, Use: backend.Heavy}, newSubrequest(key, true, wire.Words(words...)...))
+	}
+	unavailable := func() bool { return j.canceled || wire.LacksAnswer(reply) || backend.CannotWork(reply) }
+	reply = ask(nil)
+	if wire.IsError(reply) && !unavailable() && j.kind.Login != nil { // the client's user may have a permission that the pool's user lacks
+		reply = ask(j.kind.Login)
+	}
+	if unavailable() {
+		return nil, reply
+	}
+	return reply, nil
+}
+
+// scriptReach returns what the script of EVAL or EVALSHA calls; nil if the proxy does not have its source.
 func (b *loopPool) scriptReach(r *rule, args [][]byte) *reach {
 	if r.byText {
 		return b.loop.proxy.reachOf(args[1])
@@ -106,7 +158,7 @@ func (b *loopPool) scriptReach(r *rule, args [][]byte) *reach {
 	}
 	text := b.findScript(args[1])
 	if text == nil {
-		return &reach{unsure: true}
+		return nil
 	}
 	found := b.loop.proxy.reachOf(text)
 	seen.reaches[ascii.Lower(string(args[1]))] = found
@@ -120,12 +172,19 @@ func (s *session) refuseKeyless(r *rule, args [][]byte, calls *reach, placed boo
 	if isFunctionCall(r) {
 		what = "function"
 	}
-	keyed := calls.keyed
-	if placed {
-		keyed = nil
+	if calls.shared {
+		what = "function's library"
 	}
-	if used := cmp.Or(calls.keyspace, keyed); used != nil && b.layout.options.awaitsMove() {
+	keyed, unsure := calls.keyed, calls.unsure || calls.hidden
+	if placed {
+		keyed, unsure = nil, false
+	}
+	switch used := cmp.Or(calls.keyspace, keyed); {
+	case !b.layout.options.awaitsMove():
+	case used != nil:
 		b.pool.refused.count(nameOf(r.spec) + " without keys, whose " + what + " uses " + nameOf(used))
+	case unsure:
+		b.pool.refused.count(nameOf(r.spec) + " without keys, whose commands the proxy cannot tell")
 	}
 	switch {
 	case len(b.group.Masters) == 1:
@@ -133,21 +192,15 @@ func (s *session) refuseKeyless(r *rule, args [][]byte, calls *reach, placed boo
 		name := nameOf(calls.keyspace)
 		return wire.Line("-CROSSSLOT The " + what + " uses " + name + " and the call names no keys, so it would see the keys of one " +
 			"master only: send " + name + " outside of the script, or pass a key with the hash tag of the keys that it needs")
+	case unsure && calls.hidden:
+		return wire.Line("-CROSSSLOT The call names no keys, and the proxy may not read the function, which might see the keys of one " +
+			"master only: allow FUNCTION LIST to the proxy's user, or pass a key with the hash tag of the keys that it needs")
+	case unsure:
+		return wire.Line("-CROSSSLOT The " + what + " computes the name of a command and the call names no keys, so it might see the keys " +
+			"of one master only: write the name in redis.call, or pass a key with the hash tag of the keys that it needs")
 	case keyed != nil && b.layout.options.Kind != Cluster && !s.toleratesKeyless(r):
 		return wire.Line("-CROSSSLOT The " + what + " uses " + nameOf(keyed) + " and the call names no keys, so the proxy cannot tell which " +
 			"server has them: pass them as keys, not as arguments")
-	case calls.unsure:
-		s.warnOfKeyless(r, args)
 	}
 	return nil
-}
-
-// warnOfKeyless writes to the log, now and then, that a script without keys runs although the proxy cannot tell what it calls.
-func (s *session) warnOfKeyless(r *rule, args [][]byte) {
-	pool, now := s.loopPool.pool, s.loop.net.Now
-	last := pool.scripts.warnedAt.Load()
-	if (last == 0 || now-last >= int64(crossPlaceLogInterval)) && pool.scripts.warnedAt.CompareAndSwap(last, now) {
-		pool.proxy.log.Warningf("Pool %s: %s %.60q names no keys, and the proxy cannot tell which commands it calls. It sees the keys of one "+
-			"master only: if it uses any, pass them as keys", pool.name, nameOf(r.spec), args[1])
-	}
 }

@@ -30,8 +30,7 @@ const scriptOverhead = 200
 
 // scriptTexts are the scripts that the clients of a pool have sent.
 type scriptTexts struct {
-	cleared  atomic.Uint64 // how often scripts were forgotten
-	warnedAt atomic.Int64  // netloop.Server.Mono of the newest warning of warnOfKeyless; 0: there is none
+	cleared atomic.Uint64 // how often scripts were forgotten
 
 	functions atomic.Pointer[functionTable] // nil until it is fetched, and after a change
 

@@ -44,13 +44,14 @@ type session struct {
 	serving       uint16 // rule.id of the request that is being served, or noCommand
 	replies       replyMode
 
-	requests uint64          // how many requests the client has sent, which is the number of the one that is being served
-	received uint64          // bytes of the requests that were served
-	skipped  uint64          // number of the request whose reply CLIENT REPLY SKIP drops
-	learned  uint64          // 1 + number of the newest request about whose command a server was asked
-	wrote    []*backend.Conn // one connection of each backend that has got writes since the last WAIT that succeeded
-	doubted  bool            // the last WAIT has failed because a master had, and the client has not written since
-	unserved []byte          // blocking request that the next process has to serve before the client's input; see job.endWait
+	requests  uint64          // how many requests the client has sent, which is the number of the one that is being served
+	received  uint64          // bytes of the requests that were served
+	skipped   uint64          // number of the request whose reply CLIENT REPLY SKIP drops
+	learned   uint64          // 1 + number of the newest request about whose command a server was asked
+	wrote     []*backend.Conn // one connection of each backend that has got writes since the last WAIT that succeeded
+	doubted   bool            // a WAIT has found that a write may be lost, so no later one can succeed
+	confirmed *confirmation   // nil until a WAIT has succeeded
+	unserved  []byte          // blocking request that the next process has to serve before the client's input; see job.endWait
 
 	txn       *transaction    // not nil between MULTI and EXEC
 	executing *transaction    // not nil during EXEC

@@ -174,18 +174,27 @@ func (j *job) readyConn(p *backend.Backend, kind backend.Kind, own bool) (k *bac
 	if k == nil {
 		return nil, problem, backend.Unable
 	}
-	if k.Ready() {
+	var deputy *backend.Conn
+	if own {
+		deputy = p.PrepareDeputy(kind)
+	}
+	if k.Ready() && deputy == nil {
 		return k, nil, backend.NotRefused
 	}
 	begun := j.loop.now()
-	k.AddWaiter(j)
+	for _, c := range []*backend.Conn{k, deputy} {
+		if c != nil && !c.Settled() {
+			c.AddWaiter(j)
+			defer c.RemoveWaiter(j)
+		}
+	}
 	until := p.WaitDeadline(begun)
 	if !j.loopPool.layout.options.follows() {
 		until = j.replyLimit()
 	} else if j.waiter != nil { // a blocked client must get through to a server that is back after a long outage
 		until = j.loopPool.group.WaitDeadline(begun)
 	}
-	j.await(until, func() bool { return k.Settled() })
+	j.await(until, func() bool { return k.Broken() || k.Ready() && (deputy == nil || deputy.Settled()) })
 	j.delayed += j.loop.now() - begun
 	j.cancelIfAbandoned()
 	switch {
@@ -201,7 +210,6 @@ func (j *job) readyConn(p *backend.Backend, kind backend.Kind, own bool) (k *bac
 	default:
 		problem, why = wire.Error(wire.NoConnection+p.Server.Title+": it does not answer"), backend.Unable
 	}
-	k.RemoveWaiter(j)
 	if own {
 		k.Close()
 	}

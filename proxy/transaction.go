@@ -142,15 +142,20 @@ func (j *job) exec(*rule, [][]byte) []byte {
 	if t.failed {
 		return wire.Line("-EXECABORT Transaction discarded because of previous errors.")
 	}
-	for _, c := range t.queue.all() {
+	var missing []int // numbers of the calls whose scripts or functions do not exist
+	for i, c := range t.queue.all() {
 		if refusal := j.revoked(c); refusal != "" {
 			return wire.Line(wire.ExecRefused + refusal[1:])
 		}
 		if !isKeyless(c.rule, c.args) {
 			continue
 		}
-		if refusal := j.checkKeyless(c.rule, c.args, t.key != nil); refusal != nil {
+		refusal, absent := j.checkKeyless(c.rule, c.args, t.key != nil || j.watch != nil)
+		if refusal != nil {
 			return append([]byte(wire.ExecRefused), refusal[1:]...)
+		}
+		if absent {
+			missing = append(missing, i)
 		}
 	}
 	if j.tracking != nil {
@@ -158,9 +163,16 @@ func (j *job) exec(*rule, [][]byte) []byte {
 			j.loopPool.trackers.note(j.session, c.rule, c.args)
 		}
 	}
-	reply := j.execAtServer(t)
-	if wire.IsError(reply) || wire.IsNull(reply) || !slices.ContainsFunc(t.queue.rules, func(r *rule) bool { return r.txn == beside || r.spec.Name == "select" }) {
+	j.served = nil
+	reply := j.execAtServer(t, missing)
+	l := j.loopPool.layout
+	needsProxy := func(r *rule) bool { return r.txn == beside || r.spec.Name == "select" || l.stampsElements(r) }
+	if wire.IsError(reply) || wire.IsNull(reply) || !slices.ContainsFunc(t.queue.rules, needsProxy) {
 		return reply
+	}
+	var scanned *backend.Conn
+	if slices.ContainsFunc(t.queue.rules, l.stampsElements) {
+		scanned = j.identified()
 	}
 	results, all := wire.Elements(reply), resp.AppendArrayHead(nil, len(t.queue.rules))
 	for _, c := range t.queue.all() {
@@ -173,6 +185,8 @@ func (j *job) exec(*rule, [][]byte) []byte {
 			all = append(all, j.performQueued(c.rule, cloneArgs(c.args))...)
 		case len(results) == 0:
 			return wire.Line("-ERR the server has sent too few replies to the transaction")
+		case l.stampsElements(c.rule):
+			all, results = j.newElementScan(c.args, scanned).restamp(all, results[0]), results[1:]
 		default:
 			if db, ok := num.ParseInt64(c.args[len(c.args)-1]); c.rule.spec.Name == "select" && ok && !wire.IsError(results[0]) {
 				j.kind.DB = int32(db)
@@ -184,7 +198,8 @@ func (j *job) exec(*rule, [][]byte) []byte {
 }
 
 // execAtServer has the server of a transaction execute the commands that the proxy does not serve, and returns the reply to EXEC.
-func (j *job) execAtServer(t *transaction) []byte {
+// missing has the numbers, in ascending order, of the calls that have to fail: see callOfNothing.
+func (j *job) execAtServer(t *transaction, missing []int) []byte {
 	e := &subrequest{key: t.key, request: multiRequest, count: 2, reads: true}
 	evals := j.supplyScripts(e, &t.queue)
 	own := false
@@ -192,7 +207,9 @@ func (j *job) execAtServer(t *transaction) []byte {
 		if c.rule.txn == beside {
 			continue
 		}
-		if evals[i] != nil {
+		if _, fails := slices.BinarySearch(missing, i); fails {
+			c.request = resp.AppendCommand(nil, callOfNothing(c.args)...)
+		} else if evals[i] != nil {
 			c.request = resp.AppendCommand(nil, evals[i]...)
 		}
 		e.rest = appendRequest(e.rest, c.request)

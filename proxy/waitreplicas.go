@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"strconv"
+	"time"
 
 	"kvorum/base/num"
 	"kvorum/proxy/backend"
@@ -22,7 +23,6 @@ import (
 // noteWrite remembers that a connection has carried a write of the client. It takes the place of the server's earlier connection
 // only if both are known to be to the same process.
 func (s *session) noteWrite(k *backend.Conn) {
-	s.doubted = false
 	i := slices.IndexFunc(s.wrote, func(old *backend.Conn) bool { return old.Backend == k.Backend })
 	if i < 0 {
 		s.wrote = append(s.loopPool.withoutFormerMasters(s.wrote), k)
@@ -58,13 +58,40 @@ func (b *loopPool) mayBeLost(k *backend.Conn) bool {
 	return k.Witness() == nil || !slices.Contains(b.masters, k.Backend)
 }
 
+// confirmation is what WAIT or WAITAOF has found out about the writes that session.wrote no longer has.
+type confirmation struct {
+	counts  []int64            // numbers that hold for all of them: one of WAIT, or two of WAITAOF
+	masters []*backend.Backend // which have got them
+}
+
+// satisfies reports whether the earlier writes have the acknowledgements that a request asks for.
+func (c *confirmation) satisfies(args [][]byte) bool {
+	return c != nil && len(c.counts) == len(args)-2 && isEnough(c.counts, args)
+}
+
+// isEnough reports whether the numbers of a reply to WAIT or WAITAOF reach those of the request.
+func isEnough(counts []int64, args [][]byte) bool {
+	for i, n := range counts {
+		if wanted, _ := num.ParseInt64(args[1+i]); n < wanted {
+			return false
+		}
+	}
+	return true
+}
+
+// waitInTxnMax is how long WAIT waits in a transaction, where a server does not wait at all. The proxy's own change needs some time.
+const waitInTxnMax = 20 * time.Millisecond
+
 // waitForReplicas serves WAIT and WAITAOF: each number of the reply is the smallest one of all servers that the client has written to.
 func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
-	if j.doubted { // no answer will ever confirm those writes; a server that has failed would have closed the connection, too
+	if j.doubted { // no answer will ever confirm that write; a server that has failed would have closed the connection, too
 		j.final = true
 		return noAcknowledgements(r)
 	}
 	b, t := j.loopPool, j.timeoutOf(r, args)
+	if j.executing != nil && !t.broken {
+		t.until = min(t.until, j.loop.now()+int64(waitInTxnMax))
+	}
 	j.awaitRelease()
 	wrote, tried := j.wrote, b.layout
 	j.wrote = nil
@@ -78,11 +105,17 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 			backends, written[k.Backend] = append(backends, k.Backend), k
 		}
 	}
-	if backends == nil {
+	all := b.withConfirmed(backends, j.confirmed)
+	var least []int64
+	switch {
+	case backends == nil:
 		j.awaitMasters()
 		backends = b.group.Masters
+	case !j.confirmed.satisfies(args):
+		backends = all
+	case len(all) > len(backends): // the other masters need not be asked, and may be down
+		least = slices.Clone(j.confirmed.counts)
 	}
-	var least []int64
 	for _, p := range backends {
 		counts, problem, failed := j.waitAt(p, args, &t, func(k *backend.Conn) { unsure = unsure || !j.sameProcess(written[p], k) })
 		if problem != nil {
@@ -102,22 +135,37 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 			least[i] = min(least[i], counts[i])
 		}
 	}
-	j.wrote, j.doubted = nil, unsure
-	if unsure {
-		clear(least)
+	switch replicas, _ := num.ParseInt64(args[len(args)-2]); {
+	case unsure:
+		j.wrote, j.doubted = []*backend.Conn{{Backend: b.group.Nobody, Lost: true}}, true // a hot restart carries it
+		return noAcknowledgements(r)
+	case replicas == 0 || !isEnough(least, args):
+		j.wrote = wrote // the client may ask again, or for replicas
+	default:
+		j.wrote, j.confirmed = nil, &confirmation{least, all}
 	}
 	reply := []byte(nil)
 	if len(least) > 1 {
 		reply = resp.AppendArrayHead(nil, len(least))
 	}
-	for i, n := range least {
-		wanted, _ := num.ParseInt64(args[1+i])
-		if !unsure && (n < wanted || wanted == 0 && i == len(least)-1) {
-			j.wrote = wrote // the client may ask again, or for replicas
-		}
+	for _, n := range least {
 		reply = append(reply, intReply(n)...)
 	}
 	return reply
+}
+
+// withConfirmed returns some masters and those of a confirmation, which may be nil, that are still masters.
+func (b *loopPool) withConfirmed(masters []*backend.Backend, c *confirmation) []*backend.Backend {
+	if c == nil {
+		return masters
+	}
+	all := slices.Clone(masters)
+	for _, p := range c.masters {
+		if slices.Contains(b.masters, p) && !slices.Contains(all, p) {
+			all = append(all, p)
+		}
+	}
+	return all
 }
 
 // sameProcess reports whether a connection that has just been answered is to the process that has got the writes of another one.
@@ -133,11 +181,10 @@ func (j *job) sameProcess(wrote, k *backend.Conn) bool {
 	case witness.Unused() || witness.Overlaps(k):
 		return true
 	case witness.Kind.Use == backend.Private:
-		deputy, mayHaveFailed := witness.Deputy()
-		if deputy == nil {
-			return !mayHaveFailed
+		witness = witness.Deputy()
+		if witness == nil {
+			return false
 		}
-		witness = deputy
 	}
 	q := j.probe(witness)
 	return j.await(j.loopPool.group.WaitDeadline(j.loop.now()), func() bool { return q.Done }) && !q.Lost
@@ -179,7 +226,11 @@ func (j *job) waitAt(p *backend.Backend, args [][]byte, t *timeout, answered fun
 	}
 	e := newSubrequest(nil, false, args...)
 	q := j.send(k, e)
-	j.awaitWaiting(k, q, w, t, nil)
+	if j.executing != nil { // a client that counts as blocked would get messages before the reply to EXEC
+		j.awaitReply(k, q)
+	} else {
+		j.awaitWaiting(k, q, w, t, nil)
+	}
 	reply, why := j.result(e, k, q)
 	if wire.IsError(reply) {
 		demoted := bytes.Contains(reply, []byte("cannot be used with replica instances"))

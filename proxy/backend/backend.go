@@ -20,7 +20,6 @@ type Backend struct {
 	spare  []*Conn            // private connections that no client has at the moment
 	Open   map[*Conn]struct{} // all connections that are not broken
 	away   away
-	lostAt int64 // when a connection has last ended by a fault
 
 	roundTrip time.Duration // see RoundTrip
 

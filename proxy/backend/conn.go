@@ -39,10 +39,10 @@ type Conn struct {
 	doomed      bool        // the server has withheld a reply, so it closes the connection and executes no further request
 	replaced    bool        // that reply has come from a former master, so the requests behind it have changed nothing
 	demoted     bool        // the server has said in the handshake that it is a replica, and the connection is for a master
-	turnedAway  bool        // the reply to a request was the error of a server at maxclients
 	timedOut    bool        // the connection is being closed because a reply is late
 	blocks      bool        // see SetBlocks
 	noRunID     bool        // see HidesRunID
+	asksRunID   bool        // a request of QueryRunID is under way
 	Lost        bool        // the connection has ended by a fault
 	WaitsForAll bool        // the server is known to be kvorum, whose WAIT covers the writes of all connections
 	steps       []step      // steps of the handshake whose replies are still to come
@@ -321,9 +321,6 @@ func (k *Conn) Closed() {
 		return
 	}
 	k.Lost = true
-	if k.state == ready && k.Kind.Use != Subscription && !k.atMaxclients() && !k.turnedAway { // a working server may close subscribers and new clients
-		p.lostAt = p.Group.Loop.Net.Now
-	}
 	if k.problem == "" {
 		k.problem = closedByServer
 		p.Counts.EOFs++
@@ -394,7 +391,6 @@ func (k *Conn) Refuses(reply []byte) bool {
 	why := RefusalOf(reply, o)
 	p.Group.ErrorReplies++
 	k.scripts.noteError(reply)
-	k.turnedAway = k.turnedAway || k.RepliedAt == 0 && isFull(reply)
 	if g := p.Group; bytes.HasPrefix(reply, []byte("-NOPERM ")) {
 		g.DeniesEval = g.DeniesEval || bytes.Contains(reply, []byte("'eval'"))
 		g.DeniesEvalRO = g.DeniesEvalRO || bytes.Contains(reply, []byte("'eval_ro'"))

@@ -9,6 +9,9 @@ import "slices"
 //	private  ├── write ──┤ closed by the proxy
 //	heavy         ├──────────── reply ───┤ closed by the server
 //	light               ├───────────────────── reply ───── WAIT
+//
+// Nothing less is evidence, because a host that fails silently ends no connection. So the proxy sees to an overlap before it uses a private
+// connection, and before it closes an unused one.
 
 // Witness returns a connection that is to the same server process as k was: k, or the open one of its successors; nil if there is
 // none. A host that fails without a word leaves its connections open, so only a reply of the witness shows that the process still runs.
@@ -27,19 +30,51 @@ func (k *Conn) Overlaps(other *Conn) bool {
 	return k == other || other.readyAt != 0 && other.readyAt <= k.RepliedAt
 }
 
-// Deputy returns a shared connection that can be asked instead of a private witness, which another client may have by now. Without
-// one, mayHaveFailed says whether a connection to the server has been lost since the witness's last reply.
-func (k *Conn) Deputy() (deputy *Conn, mayHaveFailed bool) {
+// Deputy returns the shared connection with the newest reply among those that overlap with k; nil if there is none. It can be asked
+// instead of a private witness, which another client may have by now.
+func (k *Conn) Deputy() (deputy *Conn) {
 	for _, c := range k.Backend.Shared {
-		if c.Kind.CarriesRequests() && c.Ready() && (k.Overlaps(c) || !k.outlivedOthers()) {
-			return c, false
+		usable := c != k && c.Kind.CarriesRequests() && c.Ready()
+		if usable && k.Overlaps(c) && (deputy == nil || c.RepliedAt > deputy.RepliedAt) {
+			deputy = c
 		}
 	}
-	return nil, k.outlivedOthers()
+	return deputy
 }
 
-// outlivedOthers reports whether a connection to the server has been lost since the last reply on k, which may be just as dead.
-func (k *Conn) outlivedOthers() bool { return k.Backend.lostAt > max(k.RepliedAt, k.readyAt) }
+// PrepareDeputy is for a private connection of a kind that is about to be used. It returns a shared connection that has to be ready
+// before, so that it can be the Deputy; nil if one is ready, or none can be made.
+func (p *Backend) PrepareDeputy(kind Kind) *Conn {
+	for _, c := range p.Shared {
+		if c.Kind.CarriesRequests() && c.Ready() {
+			return nil
+		}
+	}
+	kind.Use = Light
+	k, _ := p.Conn(kind)
+	return k
+}
+
+// prepareSuccessor is for an idle connection that the proxy wants to close. It reports whether the connection needs no successor, or
+// overlaps with the one that CloseUnused keeps. If not, it takes a step towards that.
+func (k *Conn) prepareSuccessor() bool {
+	if !k.Ready() || !k.mayHaveWritten() || !slices.Contains(k.Backend.Group.Masters, k.Backend) {
+		return true
+	}
+	kept, _ := k.Backend.Conn(Kind{Proto: 2})
+	if kept == nil || !kept.Ready() {
+		return false
+	}
+	if !k.Overlaps(kept) {
+		k.query(0, k.ProbeRequest(), 1, nil)
+	}
+	return k.Overlaps(kept)
+}
+
+// mayHaveWritten reports whether the connection is of a kind that carries writes for which a client can send WAIT.
+func (k *Conn) mayHaveWritten() bool {
+	return (k.Kind.CarriesRequests() || k.Kind.Use == Private) && k.Backend.Group.Settings.Dialect.Protocol == nil
+}
 
 // Unused reports whether a connection has carried no request, and never will: it could not be made, or has no socket.
 func (k *Conn) Unused() bool { return k.readyAt == 0 && (k.state == broken || k.CreatedAt == 0) }
@@ -52,20 +87,7 @@ func (p *Backend) Inherit(kind Kind) *Conn {
 
 // chooseSuccessor finds the successor of a connection that was ready and has just ended.
 func (k *Conn) chooseSuccessor() {
-	p := k.Backend
-	g := p.Group
-	mayHaveWritten := (k.Kind.CarriesRequests() || k.Kind.Use == Private) && g.Settings.Dialect.Protocol == nil
-	if !mayHaveWritten || k.Lost && k.problem != closedByServer {
-		return
-	}
-	worksNow := !k.Lost && !k.outlivedOthers()
-	for _, c := range p.Shared {
-		overlaps := worksNow || k.Overlaps(c)
-		if overlaps && c.Kind.CarriesRequests() && (k.successor == nil || c.RepliedAt > k.successor.RepliedAt) {
-			k.successor = c
-		}
-	}
-	if k.successor == nil && worksNow && g.Loop.Context.Err() == nil && slices.Contains(g.Masters, p) {
-		k.successor, _ = p.Conn(Kind{Proto: 2}) // CloseUnused keeps this one
+	if k.mayHaveWritten() && (!k.Lost || k.problem == closedByServer) {
+		k.successor = k.Deputy()
 	}
 }

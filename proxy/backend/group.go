@@ -119,7 +119,9 @@ func (g *Group) CloseUnused(retire func(p *Backend)) {
 			if p.InLayout && k.Kind == (Kind{Proto: 2}) && !outdated || !k.Idle() {
 				continue
 			}
-			if unused := time.Duration(now - k.usedAt); unused > UnusedMax || !p.InLayout && unused > SweepEvery || outdated && k.state == ready {
+			unused := time.Duration(now - k.usedAt)
+			expired := unused > 2*UnusedMax || unused > UnusedMax && k.prepareSuccessor()
+			if expired || !p.InLayout && unused > SweepEvery || outdated && k.state == ready {
 				k.Close()
 			}
 		}

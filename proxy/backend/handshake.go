@@ -8,6 +8,7 @@ import (
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/netloop"
+	"kvorum/proxy/order"
 	"kvorum/resp"
 )
 
@@ -177,6 +178,33 @@ func (k *Conn) NoteRunID(reply []byte) {
 		g.noteIdentityDenied(k.runIDAsker(), g.Loop.Now())
 	}
 	k.noRunID = k.RunID == "" && !isLoading(reply) && !bytes.HasPrefix(reply, []byte("-BUSY "))
+}
+
+// QueryRunID sees to it that RunID is set, if the server tells it, before the reply to the connection's next request is delivered.
+func (k *Conn) QueryRunID() {
+	if k.RunID != "" || k.asksRunID || k.HidesRunID() {
+		return
+	}
+	k.asksRunID = true
+	q, request := &runIDQuery{conn: k}, resp.AppendCommandStrings(nil, RunIDRequest...)
+	q.Asker = q
+	k.Send(request)
+	k.Ask(&q.Question, 1, len(request), k.Backend.Group.Loop.Now())
+	k.Count(1, len(request))
+}
+
+// runIDQuery is the request of QueryRunID.
+type runIDQuery struct {
+	order.Question
+	conn *Conn
+}
+
+// Wake is called when the reply has come, or the connection has ended.
+func (q *runIDQuery) Wake() {
+	q.conn.asksRunID = false
+	if !q.Lost {
+		q.conn.NoteRunID(q.Reply)
+	}
 }
 
 // HidesRunID reports whether asking for the run_id is in vain: INFO is forbidden or renamed, or lacks the field.

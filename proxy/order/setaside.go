@@ -48,6 +48,14 @@ func (cl *Client) Entries() (all []Entry) {
 // Aside reports whether the request waits for Finish.
 func (e Entry) Aside() bool { return e.c.state == setAside }
 
+// Tag returns the Tag of the split request that the entry is a part of; nil if there is none.
+func (e Entry) Tag() any {
+	if e.c.whole == nil {
+		return nil
+	}
+	return e.c.whole.Tag
+}
+
 // Unknown reports whether the connection ended after the request was sent, so that nobody knows whether it was executed.
 func (e Entry) Unknown() bool { return e.c.unknown }
 

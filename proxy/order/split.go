@@ -4,6 +4,8 @@ package order
 type Split struct {
 	// Order has the number of the part for each key, for Elements.
 	Order []uint16
+	// Tag is the caller's: see Entry.Tag.
+	Tag any
 
 	merge   Merge
 	client  *Client

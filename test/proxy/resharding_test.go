@@ -85,7 +85,8 @@ func TestServerAtTheAddressOfADeadTargetIsLeftAlone(t *testing.T) {
 	must(t, added.Kill())
 	must(t, added.StartAgainWith("--cluster-enabled", "no"))
 	added.Must("SET", "foreign", "1")
-	c.Want("KEYS *", "[stays]")
+	c.Want("KEYS *", "-TRYAGAIN keys have been migrated to the node")
+	c.Want("SCAN 0 COUNT 1000", "-TRYAGAIN keys have been migrated to the node")
 	c.Want("FLUSHALL", "-TRYAGAIN keys have been migrated to the node")
 	if added.Must("EXISTS", "foreign").Int != 1 {
 		t.Error("the other server was flushed")

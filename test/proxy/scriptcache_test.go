@@ -52,13 +52,14 @@ func TestScriptsWithoutKeys(t *testing.T) {
 	t.Parallel()
 	const purge = "return(redis.call('DEL',unpack(redis.call('KEYS',ARGV[1]))))"
 	const keyspace, undeclared = "-CROSSSLOT The script uses KEYS and the call names no keys", "-CROSSSLOT The script uses GET and the call names no keys"
+	const computed = "-CROSSSLOT The script computes the name of a command"
 	d := fixedServers(t)
 	c := d.client(t)
 	c.Want("MSET a 1 b 1 c 1 d 1 e 1 f 1", "OK")
 	name := c.Ask("SCRIPT LOAD " + purge)
 	for _, library := range []string{
 		"#!lua name=wide\nredis.register_function('count', function() return redis.call('DBSIZE') end)",
-		"#!lua name=narrow\nredis.register_function('seven', function() return 7 end)",
+		"#!lua name=narrow\nredis.register_function('seven', function() return 7 end)\nredis.register_function('six', function() return 6 end)",
 		"#!lua name=mixed\nredis.register_function('eight', function() return 8 end)\n" +
 			"redis.register_function('list', function(keys) return redis.call('KEYS', keys[1]) end)",
 	} {
@@ -71,18 +72,28 @@ func TestScriptsWithoutKeys(t *testing.T) {
 		"EVAL_RO return(redis.call('keys','*')) 0":          keyspace,
 		"EVALSHA " + name + " 0 *":                          keyspace,
 		"EVALSHA " + strings.ToUpper(name) + " 0 *":         keyspace,
-		"EVAL return(redis.call(unpack(ARGV))) 0 ECHO keys": "keys",
-		"FCALL eight 0":                                     "8",
+		"EVAL return(redis.call(unpack(ARGV))) 0 ECHO keys": computed,
+		"FCALL eight 0":                                     "-CROSSSLOT The function's library uses KEYS",
+		"FCALL eight 1 a":                                   "8",
+		"FCALL six 0":                                       "6",
+		"EVALSHA " + strings.Repeat("1", 40) + " 0":         "-NOSCRIPT",
 		"EVAL return(redis.call('GET',ARGV[1])) 0 a":        undeclared,
 		"FCALL COUNT 0":                                     "-CROSSSLOT The function uses DBSIZE",
 		"FCALL seven 0":                                     "7",
 		"FCALL nosuch 0":                                    "-ERR Function not found",
-		"EVAL return(redis.call(unpack(ARGV))) 0 ECHO x":    "x",
+		"EVAL return(redis.call(unpack(ARGV))) 1 a ECHO x":  "x",
 		"EVAL return('keys') 0":                             "keys",
 	} {
 		c.Want(request, want)
 	}
-	awaitLog(t, d.log, "names no keys, and the proxy cannot tell which commands it calls")
+	c.wantExec("-EXECABORT Transaction discarded because of: "+computed[1:], "EVAL return(redis.call(unpack(ARGV))) 0 ECHO x")
+	c.wantExec("[1 1]", "GET a", "EVAL return(redis.call(unpack(ARGV))) 0 GET a")
+	c.wantExec("[-ERR Function not found 7]", "FCALL nosuch 0", "FCALL seven 0")
+	for _, s := range d.masters { // the proxy has just listed the functions
+		_, err := connect(t, s.Sock()).DoChecked("FUNCTION", "LOAD", "#!lua name=new\nredis.register_function('wipe', function() redis.call('FLUSHDB') end)")
+		must(t, err)
+	}
+	c.Want("FCALL wipe 0", "-CROSSSLOT The function uses FLUSHDB")
 	c.Want("MULTI", "OK")
 	c.Want("DEL a", "QUEUED")
 	c.Want("EVALSHA "+name+" 0 *", "QUEUED")
@@ -92,7 +103,7 @@ func TestScriptsWithoutKeys(t *testing.T) {
 	sock, log := start(t, pool{d.masters, []string{longTimeout}})
 	other := clientOn(t, connect(t, sock))
 	other.Want("EVALSHA "+c.Ask("SCRIPT LOAD return(9)")+" 0", "9")
-	awaitLog(t, log, "the proxy cannot tell which commands it calls")
+	other.Want("EVALSHA "+name+" 0 *", keyspace)
 	other.Want("EVAL "+purge+" 0 *", keyspace)
 	other.Want("EVAL return(redis.call('GET',ARGV[1])) 0 none", "nil")
 	awaitLog(t, log, "EVAL names no keys although its script uses some")
@@ -104,10 +115,20 @@ func TestScriptsWithoutKeys(t *testing.T) {
 	sock, _ = start(t, pool{d.masters, []string{longTimeout, "redis_user: app", "redis_auth: p"}})
 	limited := clientOn(t, connect(t, sock))
 	limited.Want("AUTH p", "OK")
-	limited.Want("FCALL seven 0", "7")
+	limited.Want("FCALL seven 0", "-CROSSSLOT The call names no keys, and the proxy may not read the function")
 
 	sock, _ = start(t, pool{d.masters[:1], []string{longTimeout}})
 	single := clientOn(t, connect(t, sock))
 	single.Want("SET g 1", "OK")
 	single.Want("EVALSHA "+name+" 0 g", "1")
+}
+
+// wantExec runs a transaction, and checks the reply to EXEC.
+func (c client) wantExec(want string, requests ...string) {
+	c.T.Helper()
+	c.Want("MULTI", "OK")
+	for _, request := range requests {
+		c.Want(request, "QUEUED")
+	}
+	c.Want("EXEC", want)
 }

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"testing"
 
+	"kvorum/test/cluster"
 	"kvorum/test/peer"
 )
 
@@ -100,8 +101,8 @@ func TestWaitIgnoresAClosedPrivateConnection(t *testing.T) {
 	c.Want("WAITAOF 1 0 0", "[1 0]")
 }
 
-// A wait for no replicas keeps the client's writes for a later WAIT, but not beyond the failure that it has reported.
-func TestWaitForNoReplicasRecoversFromAFailure(t *testing.T) {
+// A newer write does not make up for a lost one: WAIT is about all writes of the connection.
+func TestWaitAfterANewWriteConfirmsNoLostOne(t *testing.T) {
 	t.Parallel()
 	s := peer.StartKvorum(t, "--appendonly", "yes")
 	sock, _ := start(t, pool{[]*peer.Server{s}, []string{longTimeout}})
@@ -112,8 +113,11 @@ func TestWaitForNoReplicasRecoversFromAFailure(t *testing.T) {
 	}
 	c.AwaitIs("EXISTS none", "0")
 	c.Want("WAIT 0 0", "0")
-	c.Want("SET k w", "OK")
-	c.Want("WAITAOF 1 0 0", "[1 0]")
+	c.Want("SET other w", "OK")
+	c.Want("WAITAOF 1 0 0", "[0 0]")
+	if _, err := c.Do("PING"); err == nil {
+		t.Error("the client stays on a connection whose WAIT cannot succeed")
+	}
 }
 
 // The master's host vanishes without closing its connections, and another one takes its address.
@@ -179,4 +183,41 @@ func TestWaitAsksASharedConnectionThatIsNewerThanTheWrite(t *testing.T) {
 	if err := first.Resume(); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// The host vanishes after a write through a private connection, which is the proxy's only one so far.
+func TestWaitNoticesAnotherServerAfterAPrivateWrite(t *testing.T) {
+	t.Parallel()
+	first, second := peer.StartKvorum(t, "--appendonly", "yes"), peer.StartKvorum(t, "--appendonly", "yes")
+	sock, _ := start(t, pool{[]*peer.Server{first}, []string{longTimeout}})
+	c := clientOn(t, connect(t, sock))
+	c.wantExec("[OK OK]", "SELECT 1", "SET k v") // the proxy closes the connection afterwards
+	hideSocket(t, first.Sock())
+	must(t, os.Symlink(second.Sock(), first.Sock()))
+	must(t, first.Pause())
+	c.Say("WAITAOF 1 0 0")
+	clientOn(t, connect(t, second.Sock())).Await("INFO commandstats", "cmdstat_waitaof")
+	must(t, first.Kill())
+	c.WantNext("[0 0]")
+}
+
+// One master has a replica, and the other one has none.
+func TestWaitCoversAllMastersThatTheClientHasWrittenTo(t *testing.T) {
+	t.Parallel()
+	nodes := cluster.Start(t, "kk", "k", "--appendonly", "yes")
+	d := behindCluster(t, nodes, longTimeout)
+	c := d.client(t)
+	replicated, alone := c.keyAt("k", nodes.Masters[0].Port), c.keyAt("k", nodes.Masters[1].Port)
+
+	c.Want("SET "+replicated+" 1", "OK")
+	c.Want("WAIT 1 0", "1")
+	c.Want("SET "+alone+" 1", "OK")
+	c.wantExec("[1 0]", "GET "+replicated, "WAIT 1 0")
+	c.wantExec("[0]", "WAIT 1 0")
+
+	c = d.client(t)
+	c.Want("SET "+alone+" 1", "OK")
+	c.Want("WAITAOF 1 0 0", "[1 0]")
+	c.Want("SET "+replicated+" 1", "OK")
+	c.Want("WAIT 1 50", "0")
 }
