@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"kvorum/internal/wait"
 	"kvorum/proxy"
@@ -72,6 +73,21 @@ func TestOutageDropsOnlyTheRequestsOfClosedClients(t *testing.T) {
 	}
 	connected.wantNext("1")
 	connected.want("GET n", "1")
+}
+
+// Clients that keep trying extend the outage, in which no request waits for a connection.
+func TestPrivateConnectionsReturnAfterALongOutage(t *testing.T) {
+	t.Parallel()
+	s, address := servertest.Start(t), t.TempDir()+"/m"
+	r := startRig(t, proxy.PoolOptions{
+		Kind: proxy.Sentinels, Sentinels: []string{t.TempDir() + "/s"}, Place: placesOf(&servertest.Instance{Socket: address}), Timeout: time.Second,
+	})
+	c := r.client()
+	c.await("WATCH k", "ERR")
+	if err := os.Symlink(s.Socket, address); err != nil {
+		t.Fatal(err)
+	}
+	c.await("WATCH k", "OK")
 }
 
 func TestAbandonedSplitRequestIsPartlyExecuted(t *testing.T) {
