@@ -21,6 +21,8 @@ type Node struct {
 	pool    *Pool
 	loops   []nodeLoop // by netloop.Loop.ID
 
+	hasMasters bool // in the newest view
+
 	script func(name []byte) []byte    // NodeOptions.Script
 	locate func(address string) string // NodeOptions.Locate
 }
@@ -108,8 +110,19 @@ func (n *Node) Configure(set NodeSettings) {
 	pool.change()
 }
 
-// Show tells the Node who the masters are. Any goroutine.
-func (n *Node) Show(v *topology.View) { n.pool.show(v) }
+// Show tells the Node who the masters are. When the last one is gone, the node has left its cluster, as after CLUSTER RESET. Its clients
+// are disconnected then, or those that wait would wait forever. One goroutine at a time.
+func (n *Node) Show(v *topology.View) {
+	n.pool.show(v)
+	hasLeft := n.hasMasters && len(v.Shards) == 0
+	n.hasMasters = len(v.Shards) > 0
+	if !hasLeft {
+		return
+	}
+	for _, b := range n.pool.loopPools {
+		b.loop.net.Post(func() { b.eachClient(func(s *session) { s.conn.Close() }) })
+	}
+}
 
 // announcedVersion returns the version of Redis that HELLO names.
 func (p *Proxy) announcedVersion() string {
