@@ -41,7 +41,7 @@ func TestLossOfTheFirstSite(test *testing.T) {
 	t.power("replace", "x", "y", "z")
 	s := t.startS3()
 	t.trustS3(s, "a b c x y z")
-	t.backUpTo(s, "kvorum init cluster shop --hosts a,b,c --standby-hosts x,y,z")
+	t.backUpTo(s, "kvorum init cluster shop --async --hosts a,b,c --standby-hosts x,y,z")
 	t.Log(t.run(applyAll))
 	t.awaitBackedUp("c", "first")
 
