@@ -14,6 +14,7 @@
 //	load_test.go       slow links, a client that saturates them, and the checks for that
 //	operations_test.go the sweep of tools
 //	parity_test.go     the same programs (applications_test.go) with and without min-sync-replicas
+//	oneserver_test.go  what programs (observers_test.go) see through a proxy, and its checker (observations_test.go)
 //	uncommitted_test.go   histories of reads at a master whose last writes are lost
 //	operator_test.go, layout_test.go, ledger_test.go   helpers of the remaining tests
 //	lab.go, host.go, service.go, disk.go, network/   the fixture

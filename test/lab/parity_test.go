@@ -101,6 +101,7 @@ type experiment struct {
 	listeners  sync.WaitGroup // those that end with ctx
 	isOver     atomic.Bool
 	ctx        context.Context
+	cancel     context.CancelFunc
 	phase      atomic.Int32 // grows when a planned failover begins, and when all clients have had time to follow it
 	seeds      *rand.Rand   // of the clients, which are the same in both runs
 	mailboxes  []*mailbox
@@ -111,25 +112,29 @@ type experiment struct {
 	peakBytes int64
 }
 
-func runExperiment(l *Lab, r route, w workload, failovers int, flags string) *experiment {
-	e := &experiment{trial: &trial{Lab: l}, route: r, seeds: rand.New(rand.NewPCG(l.Rand.Uint64(), 0)), harms: map[string]int{}}
+// newExperiment prepares the deployment. stop ends all clients, and may be called again.
+func newExperiment(l *Lab, r route, w workload, flags string) (e *experiment, stop func()) {
+	e = &experiment{trial: &trial{Lab: l}, route: r, seeds: rand.New(rand.NewPCG(l.Rand.Uint64(), 0)), harms: map[string]int{}}
 	e.deployment.args = r.args + " --no-tls" + flags
 	e.prepare(w)
 
-	var cancel context.CancelFunc
-	e.ctx, cancel = context.WithCancel(l.T.Context())
-	stop := func() {
+	e.ctx, e.cancel = context.WithCancel(l.T.Context())
+	return e, func() {
 		e.isOver.Store(true)
-		cancel()
+		e.cancel()
 		each([]*sync.WaitGroup{&e.programs, &e.bystanders, &e.listeners}, (*sync.WaitGroup).Wait)
 	}
+}
+
+func runExperiment(l *Lab, r route, w workload, failovers int, flags string) *experiment {
+	e, stop := newExperiment(l, r, w, flags)
 	defer stop()
 	shards := e.shards()
 	e.listeners.Go(func() { e.watchFailovers(e.ctx, shards) })
 	e.listeners.Go(e.watchMemory)
 	deadline := time.AfterFunc(waitTimeout, func() {
 		e.suffer("hangs", "the programs do not end")
-		cancel()
+		e.cancel()
 		e.isOver.Store(true)
 	})
 	defer deadline.Stop()
@@ -176,9 +181,13 @@ func (e *experiment) prepare(w workload) {
 	e.linkHosts(network.Link{Latency: ms, BytesPerSec: w.bytesPerSec})
 }
 
+func (e *experiment) newApplication() *application {
+	return &application{writer: e.newWriter(e.route.client), e: e, rand: rand.New(rand.NewPCG(e.seeds.Uint64(), 0))}
+}
+
 // start runs a program with a connection of its own.
 func (e *experiment) start(group *sync.WaitGroup, program func(*application)) {
-	a := &application{writer: e.newWriter(e.route.client), e: e, rand: rand.New(rand.NewPCG(e.seeds.Uint64(), 0))}
+	a := e.newApplication()
 	group.Go(func() {
 		defer a.disconnect()
 		program(a)
