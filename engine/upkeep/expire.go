@@ -85,7 +85,9 @@ func (x *expirer) quietNs(own bool) int64 {
 }
 
 // expires reports whether expired keys are deleted now.
-func (x *expirer) expires() bool { return x.s.expiry.on.Load() && !x.k.ctx.KeepExpired && !x.handsSlotsOver() }
+func (x *expirer) expires() bool {
+	return x.s.expiry.on.Load() && !x.k.ctx.KeepExpired && !x.handsSlotsOver()
+}
 
 // handsSlotsOver reports whether a slot migration is at its cutover. The target would not hear of an expiry now, and announce it again.
 func (x *expirer) handsSlotsOver() bool {
