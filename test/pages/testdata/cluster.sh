@@ -40,6 +40,7 @@ until_true kvorum cluster check 127.0.0.1:7000
 
 ## Remove a master
 shows success redis-cli -p 7000 CLUSTER GETSLOTMIGRATIONS
+shows 2000 redis-cli -p 7010 CONFIG GET cluster-node-timeout
 until_true kvorum cluster check 127.0.0.1:7000
 id=$(redis-cli -p 7001 CLUSTER MYID)
 #replace 127.0.0.1:7000 ID => 127.0.0.1:7000 $id
