@@ -9,7 +9,7 @@ import (
 
 // The proxy finds the commands that a script calls by the tokens of its Lua source; it neither parses nor runs it. The name is certain in
 // redis.call('NAME', ...), in pcall(redis.call, 'NAME', ...), and in f('NAME', ...) after "local f = redis.call". After any other use of
-// call or pcall, as with a computed name, the script may call anything.
+// call or pcall, as with a computed name, the script may call anything. So may one with escapes in a name, or with loadstring.
 
 // reach is which data the commands of a script use.
 type reach struct {
@@ -37,7 +37,7 @@ func (p *Proxy) reachOf(source []byte) *reach {
 			p.noteCall(&found, tokens.nameBehind(','))
 		case ofRedis, isAlias:
 			p.noteCall(&found, tokens.nameBehind('('))
-		case isCall && (before[0].is('.') || before[0].is('[')):
+		case isCall && (before[0].is('.') || before[0].is('[')), t.isWord("loadstring"):
 			found.unsure = true
 		}
 		copy(before[1:], before[:])
@@ -50,7 +50,7 @@ func (p *Proxy) reachOf(source []byte) *reach {
 func (p *Proxy) noteCall(to *reach, name []byte) {
 	spec := p.commands.Lookup(name)
 	switch {
-	case name == nil:
+	case name == nil, bytes.ContainsRune(name, '\\'):
 		to.unsure = true
 	case spec == nil:
 	case p.rules[spec.ID].txn == oneServer && to.keyspace == nil:

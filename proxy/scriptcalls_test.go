@@ -37,6 +37,8 @@ func TestReachOfScripts(t *testing.T) {
 		`pcall(redis.call, 'TIME') return {['keys'] = 1}`:               "",
 		`return queue.call('keys')`:                                     "unsure",
 		`return redis['call']('del', ARGV[1])`:                          "unsure",
+		`return redis.call('\100bsize')`:                                "unsure",
+		`return loadstring(ARGV[1])()`:                                  "unsure",
 		`return redis.call(unpack(ARGV))`:                               "unsure",
 		`return redis.call('KE' .. ARGV[1])`:                            "unsure",
 		`redis.call(ARGV[1] == 'all' and 'KEYS' or 'TYPE', 'x*')`:       "unsure",
