@@ -29,7 +29,7 @@ const (
 	fromMigration                           // a slot migration, whose writes are new to this node
 	fromMonitor                             // a monitor or a replica
 	fromSubscriber                          // a RESP2 subscriber, who gets an error for this command anyway
-	fromFormer                              // a client, but no Sentinel, that takes this replica for the master of its group
+	fromFormer                              // a client, but no Sentinel, that takes this replica for the master
 	fromVictim                              // a client that CLIENT KILL is about to close; only known if the request uses the data or publishes
 	redirectable                            // a client with CLIENT CAPA redirect, and a known master should serve the command
 

@@ -29,15 +29,27 @@ const (
 type replacement struct {
 	atMono int64
 	grace  time.Duration
+	// formerBelow is the ID of the first client after that, if Sentinels are going to disconnect the earlier ones; else 0.
+	formerBelow uint64
 }
 
 // NoteRole is called when a master has become a replica, or a replica a master. Any goroutine.
 func (f *Frontend) NoteRole(replica bool) {
-	if replica {
-		f.replaced.Store(&replacement{f.Clock.MonoNs(), demotionGrace})
-	} else {
+	if !replica {
 		f.replaced.Store(nil)
+		return
 	}
+	r := &replacement{atMono: f.Clock.MonoNs(), grace: demotionGrace}
+	if f.hasSentinels() {
+		r.formerBelow = f.eng.NextSessionID()
+	}
+	f.replaced.Store(r)
+}
+
+// takesForMaster reports whether a client has connected while this replica was the master of a group or of Sentinels.
+func (f *Frontend) takesForMaster(clientID uint64) bool {
+	r := f.replaced.Load()
+	return r != nil && clientID < r.formerBelow || f.commits.predatesDemotion(clientID)
 }
 
 // NoteSentinelKill implements command.ClientHost.
@@ -45,9 +57,9 @@ func (f *Frontend) NoteSentinelKill() {
 	now := f.Clock.MonoNs()
 	switch r := f.replaced.Load(); {
 	case f.eng.Loading(): // it refuses REPLICAOF, so this is all that it hears of its successor
-		f.replaced.Store(&replacement{now, killGrace})
+		f.replaced.Store(&replacement{atMono: now, grace: killGrace})
 	case r != nil: // a Sentinel that lags behind may send the killed clients straight back
-		f.replaced.CompareAndSwap(r, &replacement{r.atMono, min(r.grace, time.Duration(now-r.atMono)+killGrace)})
+		f.replaced.CompareAndSwap(r, &replacement{r.atMono, min(r.grace, time.Duration(now-r.atMono)+killGrace), r.formerBelow})
 	}
 }
 

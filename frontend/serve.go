@@ -103,7 +103,7 @@ func serveOutgoing(c *netloop.Conn, in []byte) (consumed, need int) {
 func (state *loopState) beginBatch(cl *Client, logged engine.AOFMark) {
 	cl.Ran, cl.ReadKeys = 0, cl.ReadKeys[:0]
 	cl.Flags &^= command.TakesForMaster
-	if state.f.commits.predatesDemotion(cl.ID) {
+	if state.f.takesForMaster(cl.ID) {
 		cl.Flags |= command.TakesForMaster
 	}
 	state.direct = directReplies{logged: logged}
