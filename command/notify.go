@@ -96,8 +96,7 @@ func (c *Ctx) NotifyReplaced(db int, key []byte, was Former, now object.Type) {
 
 // MessagesFrom returns where the messages and events of the running command begin.
 func (c *Ctx) MessagesFrom() pubsub.From {
-	movesKeys := c.Spec != nil && (c.Spec.Name == "migrate" || c.Spec.Name == "restore-asking") && c.InCluster()
-	if movesKeys || c.Sess != nil && c.Sess.Flags&(MasterLink|RemovesCopies) != 0 {
+	if c.Sess != nil && c.Sess.Flags&(MasterLink|RemovesCopies) != 0 {
 		return pubsub.Elsewhere
 	}
 	return pubsub.Here

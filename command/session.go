@@ -75,6 +75,14 @@ func (s *Session) IsSentinel() bool {
 	return strings.HasPrefix(s.Name, "sentinel-") && strings.HasSuffix(s.Name, "-cmd")
 }
 
+// NoteMessage is called for a message to the other nodes of a cluster, and reports whether it may tell of a write that is not committed.
+// A client knows of such writes only if they are its own. The reply to such a message waits as the message does.
+func (s *Session) NoteMessage() (showsData bool) {
+	showsData = s.Flags&InExec != 0 || s.Ran&Write != 0 || s.HasHeld
+	s.ShowsMessages = s.ShowsMessages || showsData
+	return showsData
+}
+
 // Muted reports whether the session gets no reply to the running request.
 func (s *Session) Muted() bool { return s.Flags&(ReplyOff|ReplySkip) != 0 }
 
@@ -112,20 +120,24 @@ type Session struct {
 	Misdirected Misdirection // the frontend clears it
 	HotSpot     HotSpot
 	Tool        bool // HELLO has had the name of a tool, even if it was refused: see package refusal
-	Flags       SessionFlags
-	Ran         Flags    // flags of all commands that have run since the frontend began to serve the client's newest input
-	ReadKeys    []uint64 // hashes of the keys of those reads among them that wait only for these keys, and add no ReadOnly to Ran
-	Name        string
-	LibName     string
-	LibVer      string
-	User        *acl.User // user whose permissions the client has; nil for sessions of the server itself
-	LastCmd     *Spec
-	counted     *acl.User // user among whose sessions SetUser has counted this one; may be nil
-	Created     int64     // Unix ms
-	LastSeen    int64     // Unix ms of the last request
-	NetIn       uint64
-	NetOut      uint64
-	TurnEnd     uint64 // the input up to this value of NetIn has been Paced, and is not Throttled again
+
+	HasHeld       bool // output was held when the frontend began to serve the client's newest input
+	ShowsMessages bool // the next replies come with a message, confirm one that waits for a commit, or end a wait for a key
+
+	Flags    SessionFlags
+	Ran      Flags    // flags of all commands that have run since the frontend began to serve the client's newest input
+	ReadKeys []uint64 // hashes of the keys of those reads among them that wait only for these keys, and add no ReadOnly to Ran
+	Name     string
+	LibName  string
+	LibVer   string
+	User     *acl.User // user whose permissions the client has; nil for sessions of the server itself
+	LastCmd  *Spec
+	counted  *acl.User // user among whose sessions SetUser has counted this one; may be nil
+	Created  int64     // Unix ms
+	LastSeen int64     // Unix ms of the last request
+	NetIn    uint64
+	NetOut   uint64
+	TurnEnd  uint64 // the input up to this value of NetIn has been Paced, and is not Throttled again
 	// ReplyPeak and ReplyCapacity are sizes in bytes for CLIENT LIST: the most that was sent as replies
 	// at once, and the buffer that such replies would need.
 	ReplyPeak, ReplyCapacity int32

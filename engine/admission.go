@@ -113,7 +113,7 @@ func (ad *admission) isOrdinary(s *command.Session, spec *command.Spec, flags co
 	if flags&command.Write != 0 || spec.Mode == command.Transaction {
 		stop = stopWrites
 	}
-	if s.Flags&command.TakesRedirect != 0 {
+	if s.Flags&command.TakesRedirect != 0 || flags&command.Relays != 0 {
 		stop |= replica
 	}
 	if spec.Came > ad.settings.CompatibleWith {
@@ -144,12 +144,13 @@ func (ad *admission) factsOf(s *command.Session, spec *command.Spec, flags comma
 	}
 	ping, message := spec.Name == "ping", some&command.Relays != 0
 	clusterReplica := ad.route.View != nil && ad.route.View.Replica
+	clusterMaster := ad.route.View != nil && !ad.route.View.Replica // replication may have demoted it, or not have promoted it again
 
 	return fromServer.when(s.Flags&command.Internal != 0 || s.Import != nil) |
 		fromMigration.when(s.Import != nil) |
 		fromMonitor.when(s.Flags&(command.Monitor|command.Replica) != 0) |
 		fromSubscriber.when(forbiddenWhileSubscribed(s, spec)) |
-		fromFormer.when(s.Flags&command.TakesForMaster != 0 && !s.IsSentinel()) |
+		fromFormer.when((s.Flags&command.TakesForMaster != 0 || clusterMaster) && !s.IsSentinel()) |
 		fromVictim.when(ad.unusual&killing != 0 && ad.awaitsKill(s, dataFlags(s, spec, flags) != 0, message)) |
 		redirectable.when(ad.unusual&replica != 0 && s.Flags&command.TakesRedirect != 0 && ad.findRedirect(s, some)) |
 		isWrite.when(some&command.Write != 0) |

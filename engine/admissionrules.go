@@ -171,7 +171,8 @@ var admissionRules = [...]admissionRule{
 	{starting, diskStalled, sentinelPing, 0, rejectStalled},
 	{starting | scriptBegins | scriptCalls, fewReplicas, isWrite, scriptHasWrite, rejectNoReplicas},
 	{starting | unblocked | scriptCalls, readOnly, isWrite, 0, rejectReadOnly},
-	{starting | scriptCalls, replica, fromFormer | publishes, 0, rejectReadOnly}, // the new master's subscribers would miss the message
+	// The subscribers of the new master would miss the message, or get it twice when a proxy repeats a script.
+	{starting | scriptCalls, replica, fromFormer | publishes, facts(recovering | promoted), rejectReadOnly},
 	{starting, stale, 0, allowsStale | staleInGroup, rejectMasterDown},
 	{scriptCalls, stale, 0, allowsStale | staleInGroup, rejectCallStale},
 	{starting | rereading | scriptCalls, loading, 0, allowsLoading, rejectLoading},

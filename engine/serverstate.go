@@ -126,6 +126,9 @@ func (e *Engine) SetFenced(on bool) {
 // BecomeWitness has all commands refused that would give the server data, or take some from it. Any goroutine may call it.
 func (e *Engine) BecomeWitness() { e.unusual.Or(witness) }
 
+// Halted reports whether commands that may write are postponed, by Pause or Freeze. None is running then.
+func (e *Engine) Halted() bool { return e.unusual.Load()&halted != 0 }
+
 // Frozen reports whether all data stay as they are, or those of some slots.
 func (e *Engine) Frozen() bool {
 	v := e.view.Load()

@@ -71,7 +71,7 @@ func (f *Frontend) Deliver(w *command.Waiter, reply []byte) {
 			if cl.Flags&command.Subscribed != 0 {
 				cl.state.inbox.Flush() // the event about a key comes before the reply that shows it
 			}
-			cl.showsMessages = true // the command that has served the client may still run
+			cl.ShowsMessages = true // the command that has served the client may still run
 			cl.finishWait(reply, true)
 		}
 	})

@@ -53,6 +53,9 @@ func (s *Commits) Publish(m *quorum.Watermark) {
 		if s.generation.Load() != m.Generation && s.leaseUntil.Load() != math.MinInt64 { // only a master has a lease
 			last := new(quorum.Watermark)
 			s.load(last)
+			if s.f.eng.Halted() && last.Position >= s.Position() { // as in a planned failover: no message can show a lost write
+				last.Sequence = allSequences
+			}
 			s.lastTerm.Store(last)
 		}
 		s.generation.Store(m.Generation)
@@ -64,6 +67,15 @@ func (s *Commits) Publish(m *quorum.Watermark) {
 	s.sequence.Store(m.Sequence)
 	s.leaseUntil.Store(m.LeaseUntil)
 	s.f.wakeHolders()
+}
+
+// allSequences is the Sequence of a term that has ended with all its changes committed.
+const allSequences = math.MaxUint64
+
+// EndedWhole reports whether a generation was this server's last term as the master, and has ended with all its changes committed.
+func (s *Commits) EndedWhole(generation uint32) bool {
+	last := s.lastTerm.Load()
+	return last != nil && last.Generation == generation && last.Sequence == allSequences
 }
 
 // SetRenewAt publishes only the RenewAt of a Watermark, which releases nothing. Not at the same time as Publish.
@@ -120,7 +132,12 @@ func (s *Commits) releasable(w *quorum.CommitWait) (ok, aborted bool) {
 	}
 	var m quorum.Watermark
 	s.load(&m)
-	return w.Releasable(&m)
+	ok, aborted = w.Releasable(&m)
+	if aborted && s.EndedWhole(w.Generation) {
+		ok, _ = w.Releasable(s.lastTerm.Load())
+		return ok, !ok
+	}
+	return ok, aborted
 }
 
 // shows returns what the replies wait for that a client has just got. Those to commands that concern no data wait for nothing, so
@@ -128,16 +145,17 @@ func (s *Commits) releasable(w *quorum.CommitWait) (ok, aborted bool) {
 // they promise nothing, because slotmove.Reconciler.Take commits the keys before it takes the slots. On the client's loop.
 func (cl *Client) shows() (w quorum.CommitWait) {
 	f := cl.state.f
-	s, ran, messages := &f.commits, cl.Ran, cl.showsMessages
+	s, ran, messages := &f.commits, cl.Ran, cl.ShowsMessages
 	if cl.mutedWrite {
 		ran |= command.Write | command.Acted
 	}
-	cl.showsMessages, cl.mutedWrite = false, false
+	cl.ShowsMessages, cl.mutedWrite = false, false
 	if !s.on() || cl.Import != nil {
 		return w
 	}
 	if messages {
 		w = s.nextSequence(cl.generation)
+		w.Wrote = ran&command.Acted != 0
 	}
 	onlyReadKeys := ran&(command.Write|command.ReadOnly|command.Shows) == 0
 	if onlyReadKeys && len(cl.ReadKeys) == 0 {

@@ -186,14 +186,13 @@ type Client struct {
 	unfinished atomic.Int64 // bytes of the reply that the client's long command is making
 	unasked    int          // upper bound for the pending output that is not replies but messages (see noteUnasked)
 
-	held          held   // replies that wait for the AOF, or for replicas
-	generation    uint32 // value of Commits.generation when the client's newest requests began, or its oldest muted write
-	mutedWrite    bool   // with min-sync-replicas: a write has had no reply, so the next reply acknowledges it
-	showsMessages bool   // the next replies come with a message, or end a wait for a key
-	midReply      bool   // a long command has sent or held a part of its reply
-	sliced        bool   // the rest of a pipeline waits for a later round
-	slicedUsec    uint32 // how long the pipeline had waited before this round; while sliced, minus the time of its last round
-	waitUsec      int32  // how long the running long command had waited to begin, in microseconds; -1 without one
+	held       held   // replies that wait for the AOF, or for replicas
+	generation uint32 // value of Commits.generation when the client's newest requests began, or its oldest muted write
+	mutedWrite bool   // with min-sync-replicas: a write has had no reply, so the next reply acknowledges it
+	midReply   bool   // a long command has sent or held a part of its reply
+	sliced     bool   // the rest of a pipeline waits for a later round
+	slicedUsec uint32 // how long the pipeline had waited before this round; while sliced, minus the time of its last round
+	waitUsec   int32  // how long the running long command had waited to begin, in microseconds; -1 without one
 }
 
 // New makes a Frontend without an engine. It does nothing before Attach.

@@ -215,7 +215,7 @@ func (state *loopState) deliverPush(cl *Client, b []byte, owners int) {
 	if state.serving == cl || len(cl.Pushes) > 0 || cl.Task != nil {
 		cl.Pushes = append(cl.Pushes, b...)
 		cl.Flags |= command.Pushed
-		cl.showsMessages = state.f.commits.on()
+		cl.ShowsMessages = state.f.commits.on()
 		if len(cl.Pushes) > replyFree && cl.Task != nil {
 			cl.unasked = len(cl.Pushes)
 			cl.checkOutput(cl.Conn.PendingOut() + len(cl.Pushes)) // check now, because a long command may take minutes
@@ -267,7 +267,7 @@ func (cl *Client) throttlePublish(size int) {
 	state, f := cl.state, cl.state.f
 	if size > floodBytes && f.commits.on() && cl.publishes() && f.Memory.holdsMuch() {
 		// Its replies are held like its messages, so it waits for them.
-		cl.showsMessages = true
+		cl.ShowsMessages = true
 		cl.Ran |= command.Shows
 	}
 	if state.inbox.Crowded() {

@@ -102,6 +102,7 @@ func serveOutgoing(c *netloop.Conn, in []byte) (consumed, need int) {
 // beginBatch resets what tells afterwards for what the replies to a client's requests must wait.
 func (state *loopState) beginBatch(cl *Client, logged engine.AOFMark) {
 	cl.Ran, cl.ReadKeys = 0, cl.ReadKeys[:0]
+	cl.HasHeld = cl.held.size > 0 || cl.mutedWrite
 	cl.Flags &^= command.TakesForMaster
 	if state.f.takesForMaster(cl.ID) {
 		cl.Flags |= command.TakesForMaster

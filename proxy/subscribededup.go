@@ -19,9 +19,8 @@ import (
 //	primary   a b c  (ends)
 //	other     a                b and c are behind: they are skipped when this connection sends them, also as the primary
 //
-// Now and then only some connections get a message, as when a subscription begins. Such a message is forgotten when the other server has
-// answered a PING without having sent it. So the comparison has no effect while the primary works, and a mismatch costs a lost or repeated
-// message only if the primary fails in the same moment.
+// Now and then only some connections get a message. When the primary has answered a PING without having sent one, it is forgotten if its
+// subscription or its connection had just begun. Otherwise the cluster bus has lost or delayed it, and it is delivered.
 //
 // Cost: a hash of each message from each connection, and a copy of those that are ahead.
 
@@ -29,6 +28,7 @@ import (
 type dedup struct {
 	channels *channels
 	primary  *backend.Subscriber // may be nil
+	madeAt   int64
 	seed     maphash.Seed
 	timer    timer.Timer
 }
@@ -49,7 +49,7 @@ const (
 )
 
 func (d *dedup) init(c *channels) {
-	d.channels, d.seed, d.timer.Fn = c, maphash.MakeSeed(), d.compare
+	d.channels, d.madeAt, d.seed, d.timer.Fn = c, c.loopPool.loop.now(), maphash.MakeSeed(), d.compare
 }
 
 // heard is told of each copy of a message. v is borrowed.
@@ -74,18 +74,18 @@ func (d *dedup) heard(e *backend.Subscriber, t topic, v *resp.Value) {
 	}
 	m.wire = v.AppendWire(nil)
 	if e == d.primary {
-		d.deliver(m)
+		d.deliver(e, m)
 	} else {
 		log.ahead.add(m)
 	}
 }
 
-// deliver gives a message of the primary to the clients, and notes this for the other connections.
-func (d *dedup) deliver(m loggedMessage) {
+// deliver gives a message of one connection to the clients, and notes this for the others.
+func (d *dedup) deliver(from *backend.Subscriber, m loggedMessage) {
 	now := d.channels.loopPool.loop.net.Now
 	for _, e := range d.channels.ByBackend {
 		switch log := &stateOf(e).copies; {
-		case e == d.primary || log.untracked || !stateOf(e).carries:
+		case e == from || log.untracked || !stateOf(e).carries:
 		case !e.Conn.Ready():
 			log.untracked = true
 		case !log.ahead.match(m.hash):
@@ -96,11 +96,23 @@ func (d *dedup) deliver(m loggedMessage) {
 }
 
 // firstPrimary returns the connection to the proxy's own node if there is one, else that on which a message has just come. It prefers
-// those without a gap.
+// those without a gap, and avoids an own node that has just started: the others may not have connected to it yet.
 func (d *dedup) firstPrimary(sender *backend.Subscriber) *backend.Subscriber {
+	b := d.channels.loopPool
+	rank := func(e *backend.Subscriber) int {
+		switch {
+		case !stateOf(e).gapless:
+			return 0
+		case !b.isOwnNode(e.Conn.Backend):
+			return 2
+		case b.loop.now()-d.madeAt < int64(silenceLong):
+			return 1
+		}
+		return 3
+	}
 	best := sender
-	for p, e := range d.channels.ByBackend {
-		if stateOf(e).gapless && (!stateOf(best).gapless || d.channels.loopPool.isOwnNode(p)) {
+	for _, e := range d.channels.ByBackend {
+		if rank(e) > rank(best) {
 			best = e
 		}
 	}
@@ -111,6 +123,8 @@ func (d *dedup) firstPrimary(sender *backend.Subscriber) *backend.Subscriber {
 func (d *dedup) ended(e *backend.Subscriber) {
 	if e == d.primary {
 		d.promote(d.furthestAhead())
+	} else {
+		d.settle(e, never) // its server may have crashed before it has told the others
 	}
 }
 
@@ -129,7 +143,7 @@ func (d *dedup) furthestAhead() (best *backend.Subscriber) {
 func (d *dedup) promote(e *backend.Subscriber) {
 	d.primary = e
 	for e != nil && !stateOf(e).copies.ahead.empty() {
-		d.deliver(stateOf(e).copies.ahead.pop())
+		d.deliver(e, stateOf(e).copies.ahead.pop())
 	}
 }
 
@@ -173,7 +187,17 @@ func (d *dedup) caughtUp(e *backend.Subscriber, askedAt int64) {
 		return
 	}
 	for _, other := range d.channels.ByBackend {
-		stateOf(other).copies.ahead.forgetBefore(askedAt - int64(backend.SilenceShort))
+		d.settle(other, askedAt-int64(backend.SilenceShort))
+	}
+}
+
+// settle ends the wait for the primary's copies of the messages that a connection has sent before a time.
+func (d *dedup) settle(e *backend.Subscriber, before int64) {
+	st := stateOf(e)
+	for ahead := &st.copies.ahead; !ahead.empty() && ahead.entries[0].at < before; {
+		if m := ahead.pop(); st.gapless && d.channels.wasSubscribed(m.topic, m.at-int64(backend.SilenceShort)) {
+			d.deliver(e, m)
+		}
 	}
 }
 

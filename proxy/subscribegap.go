@@ -27,6 +27,7 @@ type coverage struct {
 	// drained says that the server has left the pool, and all its messages have come.
 	drained bool
 	leaving timer.Timer // see keep
+	overlap timer.Timer // calls endOverlap
 }
 
 // eventPrefixes are the beginnings of the channels of keyspace events.
@@ -90,15 +91,31 @@ func (c *channels) beginCoverage(e *backend.Subscriber) {
 	e.Ping(func(_ []byte, heard bool) {
 		st.added.finish()
 		st.added = nil
-		if !heard || st.gapless {
-			return
-		}
-		for _, other := range c.ByBackend {
-			if stateOf(other).gapless {
-				other.Ping(func(_ []byte, heard bool) { st.gapless = st.gapless || heard && st.carries })
-			}
+		if heard && !st.gapless {
+			st.overlap.Fn = func() { c.endOverlap(st) }
+			c.loopPool.loop.timers.Set(&st.overlap, c.loopPool.loop.now()+int64(overlapTime))
 		}
 	})
+}
+
+// overlapTime is how far the nodes of a cluster may be apart with a message. Until then, a new connection can lack messages that others
+// are still going to send, and send some that have been delivered before it began.
+const overlapTime = time.Second
+
+// endOverlap makes a new connection gapless, when one that has been so has caught up.
+func (c *channels) endOverlap(st *subscriberState) {
+	askedAt := c.loopPool.loop.now()
+	for _, other := range c.ByBackend {
+		if !stateOf(other).gapless {
+			continue
+		}
+		other.Ping(func(_ []byte, heard bool) {
+			if heard && st.carries && !st.gapless {
+				st.copies.ahead.forgetBefore(askedAt - int64(backend.SilenceShort))
+				st.gapless = true
+			}
+		})
+	}
 }
 
 // confirmed is called when a server has begun to send the messages of a topic.
@@ -120,10 +137,21 @@ func (c *channels) isReliedOn(t topic) bool {
 	return false
 }
 
+// wasSubscribed reports whether a client that is subscribed to a topic has asked for that before a time.
+func (c *channels) wasSubscribed(t topic, at int64) bool {
+	for _, by := range c.listeners[t] {
+		if by.drawnAt < at {
+			return true
+		}
+	}
+	return false
+}
+
 // endCoverage is called when a connection has ended.
 func (c *channels) endCoverage(e *backend.Subscriber) {
 	b, st := c.loopPool, stateOf(e)
 	b.loop.timers.Stop(&st.leaving)
+	b.loop.timers.Stop(&st.overlap)
 	if b.group.Ended || b.loop.proxy.context.Err() != nil {
 		return
 	}

@@ -146,16 +146,19 @@ func (c *channels) findStandbys() {
 	}
 }
 
-// stopCarrying ends the subscriptions of a cluster's former master to ordinary messages, if other connections have them all.
+// stopCarrying ends the subscriptions of a cluster's former master to ordinary messages, if other connections have them all. The primary
+// goes on, since a replica gets these messages too, and a change of the primary is not exact.
 func (c *channels) stopCarrying(e *backend.Subscriber) {
 	st := stateOf(e)
+	if e == c.copies.primary {
+		return
+	}
 	for t := range st.has {
 		if t.kind != shardTopic && c.otherCopy(t, e) == nil {
 			return
 		}
 	}
 	st.carries, st.gapless, st.copies = false, false, copyLog{}
-	c.copies.ended(e)
 	c.review(e)
 }
 

@@ -78,7 +78,7 @@ type From uint8
 // The values of From.
 const (
 	Here From = iota
-	// Elsewhere is for what another server has published too, and for events of keys that only change servers. Origin subscribers get neither.
+	// Elsewhere is for what another server has published too. Origin subscribers do not get it.
 	Elsewhere
 	// Committed is for a message that shows no uncommitted write of this server, such as one of the cluster bus. Origin subscribers get
 	// it, because a proxy chooses among the copies of all masters.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"slices"
 	"sync"
 
 	"kvorum/rules/cluster"
@@ -27,19 +28,25 @@ type commitRelay struct {
 type relayed struct {
 	cluster.Message
 	generation uint32
+	showsData  bool // otherwise it only waits for its turn
 }
 
 // Publish implements command.ClusterHost.
-func (c *clustering) Publish(m cluster.Message) (backlog <-chan struct{}) {
+func (c *clustering) Publish(m cluster.Message, showsData bool) (backlog <-chan struct{}) {
 	if !c.s.group.On() {
 		c.Driver.Publish(m)
 		return nil
 	}
 	r := &c.relay
 	r.mu.Lock()
+	if !showsData && !r.running {
+		r.mu.Unlock()
+		c.Driver.Publish(m)
+		return nil
+	}
 	defer r.mu.Unlock()
 	m.Channel, m.Text = bytes.Clone(m.Channel), bytes.Clone(m.Text)
-	r.waiting = append(r.waiting, relayed{m, c.s.front.Commits().Generation()})
+	r.waiting = append(r.waiting, relayed{m, c.s.front.Commits().Generation(), showsData})
 	r.bytes += len(m.Channel) + len(m.Text) + relayedBytes
 	if r.bytes > relayBytesMax && r.taken == nil {
 		r.taken = make(chan struct{})
@@ -51,7 +58,7 @@ func (c *clustering) Publish(m cluster.Message) (backlog <-chan struct{}) {
 	return r.taken
 }
 
-// relayMessages sends the waiting messages when they are committed, and drops them if the group makes no progress.
+// relayMessages sends the waiting messages when they are committed, and drops those whose writes may be lost.
 func (c *clustering) relayMessages() {
 	for r := &c.relay; ; {
 		r.mu.Lock()
@@ -65,9 +72,12 @@ func (c *clustering) relayMessages() {
 		if len(messages) == 0 {
 			return
 		}
-		committed := c.s.group.AwaitCommitted()
+		commits := c.s.front.Commits()
+		isSafe := func(m relayed) bool { return !m.showsData || commits.EndedWhole(m.generation) }
+		mustWait := slices.ContainsFunc(messages, func(m relayed) bool { return !isSafe(m) })
+		committed := mustWait && c.s.group.AwaitCommitted()
 		for _, m := range messages {
-			if committed && m.generation == c.s.front.Commits().Generation() {
+			if committed && m.generation == commits.Generation() || isSafe(m) {
 				c.Driver.Publish(m.Message)
 			}
 		}

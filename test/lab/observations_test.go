@@ -41,6 +41,8 @@ const (
 	noticeMax = 15 * time.Second
 	// lagMax is how far a replica is behind before an incident begins.
 	lagMax = 100 * ms
+	// spreadMax is how long a subscription takes to reach all servers. One that becomes a master before has a gap, even if that is planned.
+	spreadMax = 100 * ms
 	// notYet is the time of something that has not happened.
 	notYet = testMax
 )
@@ -135,7 +137,7 @@ type reporter func(kind breach, format string, args ...any)
 func (o *observations) check(report reporter) {
 	for _, s := range o.subscriptions {
 		o.checkSubscription(s, report)
-		if isDisconnected := s.ended != notYet && !s.isRefused; isDisconnected && !o.hasIncidentAt(s.ended) {
+		if isDisconnected := s.ended != notYet && !s.isRefused; isDisconnected && !o.hasIncidentAt(s.ended) && s.ended > s.sent+spreadMax {
 			report(needlessDisconnect, "%s, subscribed at %v, is disconnected at %v", s.name, s.sent, s.ended)
 		}
 	}
