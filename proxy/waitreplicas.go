@@ -269,7 +269,7 @@ func (j *job) mark(k *backend.Conn) (problem []byte, failed bool) {
 		}
 		problem = wire.Error("the proxy cannot wait for replicas, because it may not write the key " + string(key) + ": " + string(wire.ErrorText(reply)))
 		if why != backend.Moved && why != backend.Asked {
-			return problem, q.Lost || why == backend.Unable
+			return problem, q.Lost || why == backend.Unable || backend.IsWithheld(reply)
 		}
 	}
 	return problem, true

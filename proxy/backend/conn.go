@@ -214,6 +214,14 @@ func (k *Conn) end(reply []byte) {
 	}
 }
 
+// Ask is ConnQueue.Ask. On a connection that has ended, the question fails at once.
+func (k *Conn) Ask(q *order.Question, count, size int, now int64) {
+	k.ConnQueue.Ask(q, count, size, now)
+	if k.state == broken {
+		k.Fail(k.Ending, true)
+	}
+}
+
 // Waiter waits until a connection is ready or broken.
 type Waiter interface{ Wake() }
 
