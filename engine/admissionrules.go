@@ -128,7 +128,8 @@ var admissionRules = [...]admissionRule{
 	{arrived, always, fromMonitor | usesKeyspace, 0, rejectMonitor},
 	{arrived, always, fromMonitor, 0, mayRun},
 
-	{starting, killing, fromVictim, 0, mustWait},
+	// A replica answers: only an error tells a proxy that the request has had no effect.
+	{starting, killing, fromVictim, facts(readOnly), mustWait},
 
 	{starting, fenced, usesData, 0, rejectFenced},
 	{starting, fenced, publishes, 0, rejectFenced},
