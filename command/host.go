@@ -126,10 +126,10 @@ type ClusterHost interface {
 	ChangeSite(fn func(m *cluster.Machine) error) error
 	// ResetFenced saves the data of a fenced node, and makes it an empty standby. path is "" if it had no keys. In a Task.
 	ResetFenced() (path string, err error)
-	// Publish gives a message to the other nodes, those of this shard only if it is sharded. showsData says that it may tell of a write
-	// that is not committed. If many messages wait for a commit, the publisher has to wait in a Task until backlog is closed; otherwise
-	// that is nil. Anywhere.
-	Publish(m cluster.Message, showsData bool) (backlog <-chan struct{})
+	// Publish gives a session's message to the other nodes, those of this shard only if it is sharded. If it has to wait for a commit,
+	// so does the session's reply. If many messages wait, the publisher has to wait in a Task until backlog is closed; otherwise that is
+	// nil. By the session's command.
+	Publish(by *Session, m cluster.Message) (backlog <-chan struct{})
 	// Buffered returns how many bytes wait for a connection to another node. Anywhere.
 	Buffered(link cluster.LinkID) int64
 	// Endpoint returns the host by which clients are told to reach a node, as

@@ -75,13 +75,9 @@ func (s *Session) IsSentinel() bool {
 	return strings.HasPrefix(s.Name, "sentinel-") && strings.HasSuffix(s.Name, "-cmd")
 }
 
-// NoteMessage is called for a message to the other nodes of a cluster, and reports whether it may tell of a write that is not committed.
-// A client knows of such writes only if they are its own. The reply to such a message waits as the message does.
-func (s *Session) NoteMessage() (showsData bool) {
-	showsData = s.Flags&InExec != 0 || s.Ran&Write != 0 || s.HasHeld
-	s.ShowsMessages = s.ShowsMessages || showsData
-	return showsData
-}
+// MayShowWrites reports whether a message of the running command may tell of a write that is not committed. A client knows of such writes
+// only if they are its own.
+func (s *Session) MayShowWrites() bool { return s.Flags&InExec != 0 || s.Ran&Write != 0 || s.HasHeld }
 
 // Muted reports whether the session gets no reply to the running request.
 func (s *Session) Muted() bool { return s.Flags&(ReplyOff|ReplySkip) != 0 }

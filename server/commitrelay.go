@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"kvorum/command"
 	"kvorum/rules/cluster"
 )
 
@@ -32,12 +33,12 @@ type relayed struct {
 }
 
 // Publish implements command.ClusterHost.
-func (c *clustering) Publish(m cluster.Message, showsData bool) (backlog <-chan struct{}) {
+func (c *clustering) Publish(by *command.Session, m cluster.Message) (backlog <-chan struct{}) {
 	if !c.s.group.On() {
 		c.Driver.Publish(m)
 		return nil
 	}
-	r := &c.relay
+	r, showsData := &c.relay, by.MayShowWrites()
 	r.mu.Lock()
 	if !showsData && !r.running {
 		r.mu.Unlock()
@@ -45,6 +46,7 @@ func (c *clustering) Publish(m cluster.Message, showsData bool) (backlog <-chan 
 		return nil
 	}
 	defer r.mu.Unlock()
+	by.ShowsMessages = true
 	m.Channel, m.Text = bytes.Clone(m.Channel), bytes.Clone(m.Text)
 	r.waiting = append(r.waiting, relayed{m, c.s.front.Commits().Generation(), showsData})
 	r.bytes += len(m.Channel) + len(m.Text) + relayedBytes

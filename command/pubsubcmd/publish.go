@@ -40,7 +40,7 @@ var spublishSpec = &command.Spec{
 func relay(c *command.Ctx, sharded bool, receivers int) {
 	var backlog <-chan struct{}
 	if c.InCluster() {
-		backlog = c.Host.Cluster.Publish(cluster.Message{Sharded: sharded, Channel: c.Args[1], Text: c.Args[2]}, c.Sess.NoteMessage())
+		backlog = c.Host.Cluster.Publish(c.Sess, cluster.Message{Sharded: sharded, Channel: c.Args[1], Text: c.Args[2]})
 	} else {
 		c.Relay()
 	}

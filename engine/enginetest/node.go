@@ -43,4 +43,4 @@ func (n node) View() *cluster.View { return n.view }
 func (n node) Endpoint(p *cluster.Place) string { return p.IP }
 
 // Publish implements command.ClusterHost.
-func (n node) Publish(cluster.Message, bool) <-chan struct{} { return nil }
+func (n node) Publish(*command.Session, cluster.Message) <-chan struct{} { return nil }
