@@ -141,6 +141,7 @@ func (j *job) end() {
 	} else if j.loss != nil {
 		s.dropInputIfAbandoned(j.begun)
 	}
+	s.conn.Park() // input may wait although the connection is being read: see lookAhead
 	s.conn.Resume()
 	if !s.Ending() {
 		s.Out.KeepOpen(false)

@@ -66,6 +66,7 @@ type session struct {
 
 	publisher publisher
 	pass      gatePass
+	series    series
 
 	checkedRules *acl.Rules // permissions at the node that are known to allow the client's subscriptions
 
@@ -124,7 +125,7 @@ func (s *session) closed() {
 		s.cacheClient.Close()
 	}
 	s.forget()
-	s.dropTicket()
+	s.dropSeries()
 	s.leaveQuota()
 	if s.spool != nil {
 		s.spool.remove()
@@ -174,8 +175,8 @@ func (s *session) serve(in []byte) (consumed, need int) {
 	s.seen = lp.net.Now
 	n, need := s.serveRequests(in[consumed:])
 	s.received += uint64(n)
-	if s.pass.own != nil && s.job == nil {
-		s.dropTicket()
+	if s.series.seenUpTo != 0 && s.job == nil {
+		s.dropSeries()
 	}
 	lp.flush(in[consumed:])
 	if s.Aside > 0 && !s.Owed() {
@@ -192,7 +193,9 @@ func (s *session) serveRequests(in []byte) (consumed, need int) {
 		case s.Ending():
 			return len(in), 0
 		case s.job != nil || s.Aside > 0, s.parts():
-			s.lookAhead(in[consumed:])
+			if s.lookAhead(in[consumed:], s.received+uint64(consumed)) {
+				return consumed, len(in) - consumed + 1
+			}
 			s.conn.Park()
 			return consumed, 0
 		case s.Waiting > waitingMax:

@@ -19,8 +19,8 @@ import (
 
 // Each event loop subscribes once for all its clients, and at every master, because scripts, transactions and keyspace events publish
 // wherever their keys are. A cluster brings each message to all its nodes, so there the loop delivers one of the copies (subscribededup.go);
-// only keyspace events stay on their node. publish.go has the other direction, subscribegate.go the order of subscriptions and
-// requests, subscribeorigin.go planned failovers, and subscribegap.go what happens when messages may be lost.
+// only keyspace events stay on their node. publish.go has the other direction, subscribegate.go and subscribeahead.go the order of
+// subscriptions and requests, subscribeorigin.go planned failovers, and subscribegap.go what happens when messages may be lost.
 //
 // COMPAT: proxy-messages: messages and replies take different connections.
 
@@ -64,6 +64,7 @@ type channels struct {
 	backend.Subscribers
 	loopPool  *loopPool
 	listeners map[topic]map[*session]*ticket // with the ticket of each subscription
+	expected  map[topic]int                  // number of planned requests
 	copies    dedup
 	limit     subscriberLimit
 	resync    timer.Timer
@@ -103,7 +104,7 @@ func (c *channels) init(b *loopPool) {
 	c.loopPool = b
 	c.Subscribers.Init(&b.group, backend.Kind{Proto: 2}, c)
 	c.listeners, c.resync.Fn = map[topic]map[*session]*ticket{}, c.tend
-	c.succession.Fn = c.checkSuccession
+	c.expected, c.succession.Fn = map[topic]int{}, c.checkSuccession
 	c.copies.init(c)
 	c.limit.init(b)
 }
@@ -112,7 +113,7 @@ func (c *channels) init(b *loopPool) {
 func (c *channels) belongs(t topic, e *backend.Subscriber) bool {
 	st := stateOf(e)
 	switch {
-	case c.listeners[t] == nil:
+	case c.listeners[t] == nil && c.expected[t] == 0:
 		return false
 	case st.hasOrigin() && !c.isCopied(t, e):
 		return true
@@ -179,6 +180,9 @@ func (c *channels) review(e *backend.Subscriber) {
 	begins := !st.carries && c.mayCarry(e)
 	st.carries = st.carries || begins
 	for t := range c.listeners {
+		c.sync(t, e)
+	}
+	for t := range c.expected {
 		c.sync(t, e)
 	}
 	if begins {
@@ -367,7 +371,9 @@ func (j *job) unsubscribe(r *rule, args [][]byte) []byte {
 		c.leave(j.session, topic{kind, string(name)})
 		j.confirm(w, r.spec.Name, kind, append([]byte{}, name...))
 	}
-	j.catchUp(c.subscribersFor(kind, names)) // PUBLISH does not count the client any more
+	if !j.continuesSeries() {
+		j.catchUp(c.subscribersFor(kind, names)) // PUBLISH does not count the client any more
+	}
 	return w.B
 }
 

@@ -19,8 +19,8 @@ import (
 //	primary   a b c  (ends)
 //	other     a                b and c are behind: they are skipped when this connection sends them, also as the primary
 //
-// Now and then only some connections get a message. When the primary has answered a PING without having sent one, it is forgotten if its
-// subscription or its connection had just begun. Otherwise the cluster bus has lost or delayed it, and it is delivered.
+// Now and then only some connections get a message. If its subscription or its connection has just begun, it is forgotten when the other
+// server has answered a PING without having sent it. Otherwise the cluster bus has lost or delayed it, and it is delivered soon.
 //
 // Cost: a hash of each message from each connection, and a copy of those that are ahead.
 
@@ -124,7 +124,7 @@ func (d *dedup) ended(e *backend.Subscriber) {
 	if e == d.primary {
 		d.promote(d.furthestAhead())
 	} else {
-		d.settle(e, never) // its server may have crashed before it has told the others
+		d.deliverOverdue(e, never) // its server may have crashed before it has told the others
 	}
 }
 
@@ -156,6 +156,9 @@ func (d *dedup) compare() {
 	// What is ahead is kept only briefly, as it might be delivered twice. The hashes of what is behind keep a server that lags from that.
 	lp := d.channels.loopPool.loop
 	now := lp.now()
+	for _, e := range d.channels.ByBackend {
+		d.deliverOverdue(e, now-int64(compareEvery/2)) // before a publisher turns from a silent master to another one
+	}
 	someAhead, someBehind := d.furthestAhead() != nil, false
 	for _, e := range d.channels.ByBackend {
 		log := &stateOf(e).copies
@@ -187,17 +190,19 @@ func (d *dedup) caughtUp(e *backend.Subscriber, askedAt int64) {
 		return
 	}
 	for _, other := range d.channels.ByBackend {
-		d.settle(other, askedAt-int64(backend.SilenceShort))
+		stateOf(other).copies.ahead.forgetBefore(askedAt - int64(backend.SilenceShort))
 	}
 }
 
-// settle ends the wait for the primary's copies of the messages that a connection has sent before a time.
-func (d *dedup) settle(e *backend.Subscriber, before int64) {
+// deliverOverdue delivers the messages that a connection has sent before a time, and that the primary should have sent too. It stops at
+// one of a subscription that had just begun, which caughtUp forgets.
+func (d *dedup) deliverOverdue(e *backend.Subscriber, before int64) {
 	st := stateOf(e)
-	for ahead := &st.copies.ahead; !ahead.empty() && ahead.entries[0].at < before; {
-		if m := ahead.pop(); st.gapless && d.channels.wasSubscribed(m.topic, m.at-int64(backend.SilenceShort)) {
-			d.deliver(e, m)
+	for ahead := &st.copies.ahead; st.gapless && !ahead.empty(); {
+		if m := &ahead.entries[0]; m.at >= before || !d.channels.wasSubscribed(m.topic, m.at-int64(backend.SilenceShort)) {
+			return
 		}
+		d.deliver(e, ahead.pop())
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"kvorum/proxy/backend"
 	"kvorum/proxy/timer"
-	"kvorum/resp"
 )
 
 // A server executes SUBSCRIBE before the requests that it reads later, and clients such as Celery rely on that without awaiting the
@@ -47,10 +46,9 @@ type ticket struct {
 
 // gatePass is what a session knows of its pool's subscribeGate. Positions count the bytes of session.received.
 type gatePass struct {
-	clearedUpTo uint64  // the input up to this position waits for no ticket
-	awaited     uint64  // number of the ticket for which the input up to awaitedFor waits; 0: none
-	awaitedFor  uint64  // position
-	own         *ticket // of the SUBSCRIBE that the client's job is going to execute; may be nil
+	clearedUpTo uint64 // the input up to this position waits for no ticket
+	awaited     uint64 // number of the ticket for which the input up to awaitedFor waits; 0: none
+	awaitedFor  uint64 // position
 }
 
 // drawTicket makes the pool's later requests wait, at most for SilenceShort beyond a round trip.
@@ -159,8 +157,8 @@ func (s *session) passesGate(end, inputEnd uint64) bool {
 		pass.clearedUpTo = inputEnd
 		return true
 	}
-	if r := b.ruleOf(s.loop.request.Args); r != nil && r.subscribes && s.txn == nil {
-		return true // requests that come after it would not wait for it while it waits itself
+	if r := b.ruleOf(s.loop.request.Args); r != nil && r.managesSubscriptions() && s.txn == nil {
+		return true // other clients would not wait for a SUBSCRIBE that waits itself, or behind such a request
 	}
 
 	g := &b.pool.gate
@@ -179,44 +177,4 @@ func (s *session) passesGate(end, inputEnd uint64) bool {
 	g.mu.Unlock()
 	pass.awaited, pass.clearedUpTo = 0, pass.awaitedFor
 	return true
-}
-
-// beginSubscribe starts the job of SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE. The ticket is drawn at once, because the job begins only after
-// the other requests of this round.
-func (s *session) beginSubscribe(r *rule, args [][]byte) {
-	t := s.pass.own
-	if t == nil {
-		t = s.loopPool.drawTicket()
-	}
-	s.pass.own = nil
-	s.beginRequest(r, args, func(j *job, r *rule, args [][]byte) []byte {
-		defer t.finish()
-		if refusal := j.askForRight(r, args); refusal != nil {
-			return refusal
-		}
-		return j.subscribe(r, args, t)
-	})
-}
-
-// lookAhead is called with input that waits for the client's job. If that is SUBSCRIBE behind UNSUBSCRIBE, which a server would have
-// executed at once, it draws the ticket now. That is how Celery changes from one task's result to the next.
-func (s *session) lookAhead(in []byte) {
-	rules := s.loop.proxy.rules
-	behindUnsubscribe := s.job != nil && int(s.last) < len(rules) && rules[s.last].confirms && !rules[s.last].subscribes
-	if !behindUnsubscribe || s.pass.own != nil {
-		return
-	}
-	var parser resp.Parser
-	if _, ok, _, _ := parser.Next(in, &s.loop.request, &s.loop.limits); !ok { // the error is reported in its turn
-		return
-	}
-	if r := s.loopPool.ruleOf(s.loop.request.Args); r != nil && r.subscribes {
-		s.pass.own = s.loopPool.drawTicket()
-	}
-}
-
-// dropTicket gives up the ticket of lookAhead: the request was refused or is rate-limited, or the client is gone.
-func (s *session) dropTicket() {
-	s.pass.own.finish()
-	s.pass.own = nil
 }

@@ -158,11 +158,16 @@ func (o *observations) check(report reporter) {
 	for _, text := range o.impossible {
 		report(impossibleReply, "%s", text)
 	}
-	for _, name := range slices.Sorted(maps.Keys(o.servedAt)) {
-		if o.servedAt[name] < o.calmAt {
-			report(stuckProgram, "%s has had no reply since %v", name, o.servedAt[name])
-		}
+	for _, name := range o.unserved() {
+		report(stuckProgram, "%s has had no reply since %v", name, o.servedAt[name])
 	}
+}
+
+// unserved returns the programs that have had no reply since the last disturbance.
+func (o *observations) unserved() []string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return filter(slices.Sorted(maps.Keys(o.servedAt)), func(name string) bool { return o.servedAt[name] < o.calmAt })
 }
 
 func (o *observations) hasIncidentAt(at time.Duration) bool {

@@ -107,7 +107,9 @@ func view(l *Lab, in entrance, mode string, c course) {
 		l.Note("END: a step of %s", c.name)
 	}
 	v.seen.calmAt = l.now()
-	time.Sleep(time.Second)
+	for time.Sleep(time.Second); len(v.seen.unserved()) > 0 && l.now() < v.seen.calmAt+noticeMax; {
+		time.Sleep(100 * ms)
+	}
 	v.isOver.Store(true)
 	deadline := time.AfterFunc(noticeMax, v.cancel)
 	v.programs.Wait()

@@ -4,6 +4,7 @@ package lab
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -89,7 +90,7 @@ func (p *proxied) masterOf(key string) *Service {
 	})[0]
 }
 
-// A request does not overtake the SUBSCRIBE of another client, who need not await the confirmation, not even behind UNSUBSCRIBE.
+// A request does not overtake the SUBSCRIBE of another client, who need not await the confirmation, not even behind a series of others.
 func TestRequestsWaitForAnEarlierSubscribe(t *testing.T) {
 	runEach(t, proxyRoutes, func(l *Lab, route string) {
 		p := l.deployProxied(route, 10*ms)
@@ -98,13 +99,14 @@ func TestRequestsWaitForAnEarlierSubscribe(t *testing.T) {
 			channel := fmt.Sprint("result", i)
 			publisher := p.dial("PUBLISH " + channel + " early")
 			time.Sleep(time.Second)
-			if i > 0 {
-				p.say(subscriber, "UNSUBSCRIBE")
+			before := slices.Repeat([]string{"UNSUBSCRIBE other", "UNSUBSCRIBE other", "SUBSCRIBE other"}, i)[:2*i]
+			for _, request := range before {
+				p.say(subscriber, request)
 			}
 			p.say(subscriber, "SUBSCRIBE "+channel)
 			p.say(publisher, "PUBLISH "+channel+" done")
-			if i > 0 {
-				p.wantNext(subscriber, "unsubscribe")
+			for _, request := range before {
+				p.wantNext(subscriber, strings.ToLower(request))
 			}
 			p.wantNext(subscriber, "subscribe "+channel, "message "+channel+" done")
 		}
