@@ -84,6 +84,7 @@ type subscriberState struct {
 	copies   copyLog
 	coverage
 
+	nodeID  string // see noteNode; may be empty
 	origin  originState
 	carries bool     // the connection gets the ordinary messages of a cluster; outside of one, it is or was a master's
 	barrier *barrier // holds its messages; may be nil
@@ -380,6 +381,7 @@ func (j *job) unsubscribe(r *rule, args [][]byte) []byte {
 // Opened implements backend.Listener.
 func (c *channels) Opened(e *backend.Subscriber) {
 	e.Data = &subscriberState{has: map[topic]uint64{}}
+	c.noteNode(e)
 	c.askOrigin(e)
 	c.review(e)
 	if !e.Pinging() {

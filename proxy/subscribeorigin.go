@@ -134,14 +134,27 @@ func (c *channels) findStandbys() {
 	for p, e := range c.ByBackend {
 		st := stateOf(e)
 		replaced := slices.ContainsFunc(wanted, func(other *backend.Backend) bool { return other != p && other.Address() == p.Address() })
+		// A node that has got another address would send its messages on two connections.
+		renamed := st.nodeID != "" && !slices.Contains(wanted, p) && slices.ContainsFunc(b.layout.shards, func(sh shard) bool { return sh.id == st.nodeID })
 		switch {
-		case replaced:
+		case replaced, renamed:
 			e.Conn.Close()
 		case slices.Contains(wanted, p):
+			c.noteNode(e)
 			e.Kept = false
 			b.loop.timers.Stop(&st.leaving)
 		case st.origin == originSource, st.hasOrigin() && st.carries:
 			c.keep(e)
+		}
+	}
+}
+
+// noteNode remembers to which master of a cluster a connection leads.
+func (c *channels) noteNode(e *backend.Subscriber) {
+	p := e.Conn.Backend
+	for _, sh := range c.loopPool.layout.shards {
+		if p.Server.InCluster && sh.master != nil && sh.master.Address == p.Address() {
+			stateOf(e).nodeID = sh.id
 		}
 	}
 }
