@@ -43,6 +43,8 @@ func TestEveryStateInEveryPhase(t *testing.T) {
 			write: byPhase{rejectReadOnly, rejectReadOnly, run, run, run, run, rejectReadOnly}},
 		{state: killing},
 		{state: killing, more: fromVictim, read: byPhase{wait, wait}, write: byPhase{wait, wait}},
+		{state: killing | readOnly, more: fromVictim,
+			write: byPhase{rejectReadOnly, rejectReadOnly, run, rejectReadOnly, wait, rejectScriptReplica, rejectReadOnly}},
 		{state: promoted},
 		{state: promoted | replica | readOnly, write: byPhase{wait, wait, run, rejectReadOnly, wait, rejectScriptReplica, rejectReadOnly}},
 		{state: promoted | replica, more: publishes},
