@@ -211,7 +211,7 @@ func (j *job) readyConn(p *backend.Backend, kind backend.Kind, own bool) (k *bac
 		problem, why = wire.Error(wire.NoConnection+p.Server.Title+": it does not answer"), backend.Unable
 	}
 	if own {
-		k.Release()
+		k.Close()
 	}
 	return nil, problem, why
 }

@@ -149,7 +149,7 @@ const spareMax = 64
 func (p *Backend) Borrow(kind Kind) (k *Conn, problem []byte) {
 	kind.Use = Private
 	for i, k := range slices.Backward(p.spare) {
-		if k.Kind == kind && !k.Closing() {
+		if k.Kind == kind && !k.socket.Closing() {
 			p.spare = slices.Delete(p.spare, i, i+1)
 			return k, nil
 		}
@@ -158,9 +158,8 @@ func (p *Backend) Borrow(kind Kind) (k *Conn, problem []byte) {
 }
 
 // Release keeps a private connection for the next client if the connection is as it was after its handshake, and closes it otherwise.
-// One that is not ready yet is kept too: during a long outage nobody waits for a connection, so only a later client can see it succeed.
 func (k *Conn) Release() {
-	if p := k.Backend; !k.Broken() && k.Idle() && len(p.spare) < spareMax {
+	if p := k.Backend; k.state == ready && k.Idle() && len(p.spare) < spareMax {
 		k.usedAt = p.Group.Loop.Now()
 		p.spare = append(p.spare, k)
 		return
