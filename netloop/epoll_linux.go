@@ -619,7 +619,7 @@ func (c *Conn) sysChanged() {
 // waits in the socket is read now, or in the next round if replies have to be written first: the
 // end of the stream may wait there, and c is closed when it is read.
 func (c *Conn) sysServed(served bool) {
-	if c.flags&flagUnread == 0 || c.flags&(flagClosing|flagCloseAfter|flagParked|flagReady) != 0 {
+	if c.flags&(flagUnread|flagEnded) == 0 || c.flags&(flagClosing|flagCloseAfter|flagParked|flagReady) != 0 {
 		return
 	}
 	if served || c.flags&flagDirty != 0 {

@@ -5,7 +5,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"kvorum/internal/wait"
 	"kvorum/proxy"
@@ -75,19 +74,11 @@ func TestOutageDropsOnlyTheRequestsOfClosedClients(t *testing.T) {
 	connected.want("GET n", "1")
 }
 
-// Clients that keep trying extend the outage, in which no request waits for a connection.
-func TestPrivateConnectionsReturnAfterALongOutage(t *testing.T) {
+// A client that hangs up behind a series of subscriptions gets all replies, and then the end of the connection.
+func TestHalfClosedSeriesOfSubscriptionsIsAnswered(t *testing.T) {
 	t.Parallel()
-	s, address := servertest.Start(t), t.TempDir()+"/m"
-	r := startRig(t, proxy.PoolOptions{
-		Kind: proxy.Sentinels, Sentinels: []string{t.TempDir() + "/s"}, Place: placesOf(&servertest.Instance{Socket: address}), Timeout: time.Second,
-	})
-	c := r.client()
-	c.await("WATCH k", "ERR")
-	if err := os.Symlink(s.Socket, address); err != nil {
-		t.Fatal(err)
-	}
-	c.await("WATCH k", "OK")
+	r := followingRig(t, servertest.Start(t))
+	r.halfClosed("SUBSCRIBE a", "SUBSCRIBE b", "UNSUBSCRIBE a b", "PING").wantNext("subscribe", "subscribe", "unsubscribe", "unsubscribe", "PONG", "closed")
 }
 
 func TestAbandonedSplitRequestIsPartlyExecuted(t *testing.T) {

@@ -141,7 +141,10 @@ func (j *job) end() {
 	} else if j.loss != nil {
 		s.dropInputIfAbandoned(j.begun)
 	}
-	s.conn.Park() // input may wait although the connection is being read: see lookAhead
+	if s.series.readsOn { // Resume serves only a connection that has stopped
+		s.series.readsOn = false
+		s.conn.Park()
+	}
 	s.conn.Resume()
 	if !s.Ending() {
 		s.Out.KeepOpen(false)

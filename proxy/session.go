@@ -193,7 +193,8 @@ func (s *session) serveRequests(in []byte) (consumed, need int) {
 		case s.Ending():
 			return len(in), 0
 		case s.job != nil || s.Aside > 0, s.parts():
-			if s.lookAhead(in[consumed:], s.received+uint64(consumed)) {
+			s.series.readsOn = s.readAhead(in[consumed:], s.received+uint64(consumed))
+			if s.series.readsOn {
 				return consumed, len(in) - consumed + 1
 			}
 			s.conn.Park()

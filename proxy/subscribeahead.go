@@ -12,13 +12,14 @@ import (
 //
 // The client gets messages only from its job on, which checks the permissions.
 
-// lookAheadMax is how many bytes of a client's input may wait before the proxy stops reading.
-const lookAheadMax = 16 << 10
+// readAheadMax is how many bytes of a client's input may wait before the proxy stops reading.
+const readAheadMax = 16 << 10
 
 // series is what a session knows of the (un)subscriptions that wait in its input. Positions count the bytes of session.received.
 type series struct {
 	seenUpTo uint64            // the end of the last one
 	planned  []*plannedRequest // the SUBSCRIBE requests among them, in their order
+	readsOn  bool              // input waits for the job, and the connection is not parked
 }
 
 // plannedRequest is a SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE that has arrived, and whose job has not ended.
@@ -32,17 +33,17 @@ type plannedRequest struct {
 // managesSubscriptions reports whether a request can be part of a series. Libraries send PING to check their connection.
 func (r *rule) managesSubscriptions() bool { return r.confirms || r.spec.Name == "ping" }
 
-// lookAhead is called with input, from a position on, that waits for the client's job. It reports whether more input is wanted.
-func (s *session) lookAhead(in []byte, at uint64) (readsOn bool) {
+// readAhead is called with input, from a position on, that waits for the client's job. It reports whether more input is wanted.
+func (s *session) readAhead(in []byte, at uint64) (readsOn bool) {
 	lp, rules := s.loop, s.loop.proxy.rules
 	if s.job == nil || int(s.last) >= len(rules) || !rules[s.last].confirms {
 		return false
 	}
-	for seen := int(max(s.series.seenUpTo, at) - at); seen < lookAheadMax; {
+	for seen := int(max(s.series.seenUpTo, at) - at); seen < readAheadMax; {
 		var parser resp.Parser
 		n, ok, _, err := parser.Next(in[seen:], &lp.request, &lp.limits)
 		if !ok { // an error is reported in its turn
-			return err == nil && len(in) < lookAheadMax
+			return err == nil && len(in) < readAheadMax
 		}
 		r := s.loopPool.ruleOf(lp.request.Args)
 		if r == nil || !r.managesSubscriptions() || !r.spec.ArityOK(len(lp.request.Args)) {

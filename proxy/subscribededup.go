@@ -124,7 +124,7 @@ func (d *dedup) ended(e *backend.Subscriber) {
 	if e == d.primary {
 		d.promote(d.furthestAhead())
 	} else {
-		d.deliverOverdue(e, never) // its server may have crashed before it has told the others
+		d.deliverLate(e, never) // its server may have crashed before it has told the others
 	}
 }
 
@@ -157,7 +157,7 @@ func (d *dedup) compare() {
 	lp := d.channels.loopPool.loop
 	now := lp.now()
 	for _, e := range d.channels.ByBackend {
-		d.deliverOverdue(e, now-int64(compareEvery/2)) // before a publisher turns from a silent master to another one
+		d.deliverLate(e, now-int64(compareEvery/2)) // before a publisher turns from a silent master to another one
 	}
 	someAhead, someBehind := d.furthestAhead() != nil, false
 	for _, e := range d.channels.ByBackend {
@@ -194,9 +194,9 @@ func (d *dedup) caughtUp(e *backend.Subscriber, askedAt int64) {
 	}
 }
 
-// deliverOverdue delivers the messages that a connection has sent before a time, and that the primary should have sent too. It stops at
+// deliverLate delivers the messages that a connection has sent before a time, and that the primary should have sent too. It stops at
 // one of a subscription that had just begun, which caughtUp forgets.
-func (d *dedup) deliverOverdue(e *backend.Subscriber, before int64) {
+func (d *dedup) deliverLate(e *backend.Subscriber, before int64) {
 	st := stateOf(e)
 	for ahead := &st.copies.ahead; st.gapless && !ahead.empty(); {
 		if m := &ahead.entries[0]; m.at >= before || !d.channels.wasSubscribed(m.topic, m.at-int64(backend.SilenceShort)) {

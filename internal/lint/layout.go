@@ -77,7 +77,7 @@ var layout = []layer{
 	{dir: "proxy", zone: shell, sees: []string{
 		"internal/invariants", "base", "resp", "config", "proxy/place", "proxy/memcache", "proxy/stats", "client/topology", "proxy/move", "proxy/codis",
 		"client/topology/nodetable",
-		"proxy/wire", "proxy/order", "proxy/dialect", "proxy/timer", "proxy/backend", "proxy/cache", "acl", "tracking", "command", "client", "netloop"}},
+		"proxy/wire", "proxy/order", "proxy/dialect", "proxy/timer", "proxy/backend", "proxy/cache", "acl", "pubsub", "tracking", "command", "client", "netloop"}},
 	{dir: "server", zone: shell},
 	// Nothing that runs a server depends on the operations that change a cluster from outside.
 	{dir: "admin/text", zone: shell, sees: []string{}},

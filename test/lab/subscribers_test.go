@@ -183,8 +183,8 @@ func TestCrashDisconnectsThoseWhoMayMissMessages(t *testing.T) {
 	})
 }
 
-// newsFlow publishes numbered messages of all kinds through a proxy, each of which a subscriber of its own must get once and in order.
-type newsFlow struct {
+// messageFlow publishes numbered messages of all kinds through a proxy, each of which a subscriber of its own must get once and in order.
+type messageFlow struct {
 	*proxied
 	sent    int
 	stop    atomic.Bool
@@ -192,30 +192,30 @@ type newsFlow struct {
 	heard   []*hearing
 }
 
-// hearing is one subscription of a newsFlow.
+// hearing is one subscription of a messageFlow.
 type hearing struct {
 	subscription string
 	ordered      bool
 	subscriber   *client.Conn
 }
 
-// otherNews is a channel of another shard, whose messages go on during a failover.
-const otherNews = "{a}news"
+// otherChannel is a channel of another shard, whose messages go on during a failover.
+const otherChannel = "{a}news"
 
-// startNews starts a newsFlow whose channels and keys have the hash tag {b}.
-func (p *proxied) startNews() *newsFlow {
-	f := &newsFlow{proxied: p, stopped: make(chan struct{}), heard: []*hearing{
+// startFlow starts a messageFlow whose channels and keys have the hash tag {b}.
+func (p *proxied) startFlow() *messageFlow {
+	f := &messageFlow{proxied: p, stopped: make(chan struct{}), heard: []*hearing{
 		{subscription: "SUBSCRIBE {b}news"}, {subscription: "PSUBSCRIBE {b}n*"}, {subscription: "SSUBSCRIBE {b}shard", ordered: true},
 		{subscription: "SUBSCRIBE __keyevent@0__:set", ordered: true}, {subscription: "PSUBSCRIBE __keyevent@0__:[dr]* __keyevent@0__:expired"},
 	}}
 	for _, h := range f.heard {
-		h.subscriber = p.dial("SUBSCRIBE "+otherNews, h.subscription)
+		h.subscriber = p.dial("SUBSCRIBE "+otherChannel, h.subscription)
 	}
 	p.wantNext(f.heard[len(f.heard)-1].subscriber, "psubscribe")
 	publisher, other := p.dial(), p.dial()
 	go func() {
 		for err := error(nil); err == nil && !f.stop.Load(); time.Sleep(3 * ms) {
-			_, err = other.Call("PUBLISH", otherNews, otherNews)
+			_, err = other.Call("PUBLISH", otherChannel, otherChannel)
 		}
 	}()
 	go func() {
@@ -236,7 +236,7 @@ func (p *proxied) startNews() *newsFlow {
 }
 
 // end stops the publisher, and checks what the subscribers have got.
-func (f *newsFlow) end() {
+func (f *messageFlow) end() {
 	f.stop.Store(true)
 	<-f.stopped
 	time.Sleep(2 * time.Second)
@@ -259,7 +259,7 @@ func (h *hearing) check(sent int) error {
 		}
 		text := string(v.Elems[len(v.Elems)-1].Str)
 		switch {
-		case text == otherNews:
+		case text == otherChannel:
 			continue
 		case text == "" && len(seen) == sent:
 			return nil
@@ -275,7 +275,7 @@ func TestPlannedFailoverKeepsAllMessages(t *testing.T) {
 	runEach(t, append([]string{"sentinel --async, app-proxy", "cluster --async, proxy-port"}, proxyRoutes...), func(l *Lab, route string) {
 		p := l.deployProxied(route, ms)
 		old := p.masterOf("{b}")
-		news := p.startNews()
+		flow := p.startFlow()
 		for range 2 {
 			successor := filter(l.Services(Server), func(s *Service) bool { return s != old && s.leader() == old })[0]
 			if l.isClustered() {
@@ -288,7 +288,7 @@ func TestPlannedFailoverKeepsAllMessages(t *testing.T) {
 			time.Sleep(time.Second)
 			old = old.leader()
 		}
-		news.end()
+		flow.end()
 	})
 }
 
@@ -298,12 +298,12 @@ func TestReshardingKeepsAllMessages(t *testing.T) {
 		p := l.deployProxied(route, ms)
 		first := p.masterOf("{b}")
 		other := p.masterOf("{a}")
-		news := p.startNews()
+		flow := p.startFlow()
 		l.mustTool("cluster reshard %s --from %s --to %s --slots %d --yes", first, first.id(), other.id(), slot.Count/3)
-		news.end()
+		flow.end()
 		l.Await(l.Settled)
-		news = p.startNews()
+		flow = p.startFlow()
 		l.mustTool("cluster reshard %s --from %s --to %s --slots %d --yes", first, other.id(), first.id(), slot.Count/3)
-		news.end()
+		flow.end()
 	})
 }
