@@ -1,6 +1,7 @@
 package up
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"kvorum/base/vfs"
@@ -25,8 +25,10 @@ import (
 // Unlike a typed directive, a remembered one does not delete a shared setting, which so overrides it. replicaof is never remembered: a
 // server that was promoted would lose its data to the former master.
 
-// memoryFile is in the directory of a node, and has its memory as JSON.
-const memoryFile = "directives.json"
+// memoryPath returns the file with a node's memory as JSON. It is outside of the node's directory, which users empty to discard the data.
+func (n *node) memoryPath() string {
+	return filepath.Join(filepath.Dir(n.dir), "directives-"+n.name()+".json")
+}
 
 // memory is what a start leaves for the next one. Lines are those of configLine: JSON would not keep all bytes of a password.
 type memory struct {
@@ -99,7 +101,7 @@ func (n *node) recall(d *deployment, forget []string) error {
 
 // remembered returns the directives of earlier starts that have not yielded to the node's file.
 func (n *node) remembered(d *deployment) (kept [][]string, err error) {
-	path, file := filepath.Join(n.dir, memoryFile), directivesIn(n.configPath())
+	path, file := n.memoryPath(), directivesIn(n.configPath())
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return n.notedPassword(d), nil
@@ -131,16 +133,23 @@ func (n *node) remembered(d *deployment) (kept [][]string, err error) {
 }
 
 // notedPassword returns the directive for the password that a node without a memory last had, unless its file has one. Earlier releases have
-// noted nothing else, and that only for servers.
+// noted nothing else, and that only in the directories of servers. So a Sentinel and an emptied node get the password of a server.
 func (n *node) notedPassword(d *deployment) [][]string {
-	dir := n.dir
-	if n.role == isSentinel {
-		dir = filepath.Join(filepath.Dir(n.dir), strconv.Itoa(d.firstPort()))
+	_, err := os.Stat(filepath.Join(n.dir, logFile))
+	emptied := err != nil
+	password := ""
+	if n.role != isSentinel {
+		password = passwordOf(n.dir)
+	}
+	for _, s := range d.nodes() {
+		if s.hasData() && (n.role == isSentinel || emptied) {
+			password = cmp.Or(password, passwordOf(filepath.Join(filepath.Dir(n.dir), s.name())))
+		}
 	}
 	saved := slices.ContainsFunc(directivesIn(n.configPath()), func(words []string) bool {
 		return n.hasData() && words[0] == "requirepass" || words[0] == "sentinel" && strings.EqualFold(words[1], "auth-pass")
 	})
-	if password := passwordOf(dir); password != "" && !saved {
+	if password != "" && !saved {
 		return [][]string{{"requirepass", password}}
 	}
 	return nil
@@ -162,7 +171,7 @@ func (n *node) remember(mark string, directives [][]string) error {
 	if err != nil {
 		return err
 	}
-	return vfs.ReplaceText(filepath.Join(n.dir, memoryFile), string(text)+"\n", secretMode)
+	return vfs.ReplaceText(n.memoryPath(), string(text)+"\n", secretMode)
 }
 
 // dropTyped undoes what recall has saved, after a start that has failed. Otherwise a mistake would make all later starts fail.

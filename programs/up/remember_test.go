@@ -89,10 +89,44 @@ func TestDirectoryOfAnEarlierReleaseKeepsItsPassword(t *testing.T) {
 	args := []string{"sentinel", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
 	started(t, append(args, "--", "--requirepass", "secret")...).stop()
 	for _, node := range []int{port, port + 1, port + 20000, port + 20001, port + 20002} {
-		if err := os.Remove(nodeFile(dir, node, "directives.json")); err != nil {
+		if err := os.Remove(filepath.Join(dir, "directives-"+strconv.Itoa(node)+".json")); err != nil {
 			t.Fatal(err)
 		}
 	}
+	emptyNode(t, dir, port+1)
 	started(t, args...).await("Healthy")
 	wantReply(t, ask(t, port, "PING"), "NOAUTH")
+	wantReply(t, ask(t, port+1, "PING"), "NOAUTH")
+}
+
+func TestEmptiedNodesKeepTheirDirectives(t *testing.T) {
+	t.Parallel()
+	port, dir := reserve(t, 2), t.TempDir()
+	args := []string{"replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
+	started(t, append(args, "--", "--requirepass", "secret", "--timeout", "5000")...).stop()
+	for _, emptied := range [][]int{{port, port + 1}, {port + 1}} {
+		for _, node := range emptied {
+			emptyNode(t, dir, node)
+		}
+		p := started(t, args...)
+		for _, node := range []int{port, port + 1} {
+			wantReply(t, ask(t, node, "PING"), "NOAUTH")
+			wantSettings(t, node, "secret", map[string]string{"timeout": "5000"})
+		}
+		p.stop()
+	}
+}
+
+// emptyNode removes all files of a node except for its configuration.
+func emptyNode(t *testing.T, dir string, port int) {
+	t.Helper()
+	paths, _ := filepath.Glob(nodeFile(dir, port, "*")) // the pattern is valid
+	for _, path := range paths {
+		if filepath.Base(path) == "kvorum.conf" {
+			continue
+		}
+		if err := os.RemoveAll(path); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
