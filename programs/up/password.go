@@ -119,8 +119,8 @@ func (n *node) cannotAuthenticate(nodes []*node) bool {
 
 // passwordHint returns advice for a start that stalls, if the cause may be a password that the user's directives lack; else "".
 func (r *run) passwordHint() string {
-	_, typed := directiveOf("requirepass", "", r.nodes[0].typed)
-	if typed || !slices.ContainsFunc(r.nodes, func(n *node) bool { return n.health.accepted != "" }) {
+	_, given := directiveOf("requirepass", "", r.nodes[0].args)
+	if given || !slices.ContainsFunc(r.nodes, func(n *node) bool { return n.health.accepted != "" }) {
 		return ""
 	}
 	return " (a server has a saved password; if replicas or Sentinels lack it, start again with -- --requirepass PASSWORD)"
