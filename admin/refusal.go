@@ -28,7 +28,7 @@ func (r *Refusal) Remedies() (list []text.Phrase) {
 	return list
 }
 
-// Error returns a line for each finding and each remedy, and one with the override.
+// Error returns a line for each finding and each remedy, and one with the override, if that helps.
 func (r *Refusal) Error() string {
 	var lines []string
 	for _, f := range r.Findings {
@@ -37,17 +37,20 @@ func (r *Refusal) Error() string {
 	for _, remedy := range r.Remedies() {
 		lines = append(lines, remedy.Error())
 	}
-	lines = append(lines, "These keys were not moved. To move them all the same, add "+r.override+".")
-	return "*** " + strings.Join(lines, "\n*** ")
+	outcome := "These keys were not moved."
+	if !slices.ContainsFunc(r.Findings, func(f plan.Finding) bool { return !f.Kind.Forcible() }) {
+		outcome += " To move them all the same, add " + r.override + "."
+	}
+	return "*** " + strings.Join(append(lines, outcome), "\n*** ")
 }
 
-// refuseGrave returns a *Refusal with the grave ones among some findings, unless the operation is forced. It shows the others.
+// refuseGrave returns a *Refusal with the grave ones among some findings, unless Force overrides them. It shows the others.
 //
 // COMPAT: manager-refusals: redis-cli moves the keys without a word.
 func (s *session) refuseGrave(findings plan.Findings) error {
 	var grave, accepted plan.Findings
 	for _, f := range findings {
-		if f.Grave && !s.Force {
+		if f.Grave && !(s.Force && f.Kind.Forcible()) {
 			grave = append(grave, f)
 		} else {
 			accepted = append(accepted, f)

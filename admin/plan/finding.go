@@ -25,12 +25,15 @@ func (k Kind) Inherent() bool {
 // remedies has the keys of the sentences that Remedy returns.
 var remedies = map[Kind]string{
 	ExceedsMaxmemory: "remedy.memory", ExceedsSystemMemory: "remedy.memory", MayExceedMaxmemory: "remedy.memory",
-	WeakerPersistence: "remedy.persistence", AsynchronousTarget: "remedy.async",
+	WeakerPersistence: "remedy.persistence", AsynchronousTarget: "remedy.async", TargetCannotCommit: "remedy.replicas",
 	RevivesKeys: "remedy.misplaced", RevivesKeysOfTarget: "remedy.misplaced",
 }
 
 // Remedy returns what to do about a Grave finding of Migration, Collection or Revival.
 func (k Kind) Remedy() text.Phrase { return text.Say(remedies[k]) }
+
+// Forcible reports whether an operation can succeed despite a Grave finding.
+func (k Kind) Forcible() bool { return k != TargetCannotCommit }
 
 // IsLoss reports whether a finding says what has happened to a target, and not what may happen.
 func (k Kind) IsLoss() bool { return strings.HasPrefix(string(k), "loss.") }

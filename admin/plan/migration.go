@@ -26,11 +26,14 @@ const (
 	AsynchronousTarget Kind = "risk.target.async"
 )
 
+// TargetCannotCommit is found of a target that lacks the replicas for its own min-sync-replicas.
+const TargetCannotCommit Kind = "risk.target.replicas"
+
 // votersMin is the least number of masters with slots of which a majority survives the failure of one.
 const votersMin = 3
 
 // Migration returns the risks of some flows. masters has all those of the cluster; of the uninvolved ones only Slots is read.
-// Grave are keys that are not expected to fit, and slots that lose persistence or synchronous replication.
+// Grave are keys that are not expected to fit, slots that lose persistence or synchronous replication, and a target that cannot commit.
 func Migration(masters []*Server, flows []Flow) (fs Findings) {
 	change, receivers := map[*Server]int{}, map[*Server][]*Server{}
 	for _, f := range flows {
@@ -108,7 +111,12 @@ func (fs *Findings) inflows(target *Server, flows []Flow) {
 	if len(target.linked()) == 0 && slices.ContainsFunc(sources, func(s *Server) bool { return len(s.Followers) > 0 }) {
 		fs.add("risk.target.alone", target.Address)
 	}
-	fs.fewReplicas(target, target.linked())
+	// Followers include those that are down: the migration waits for them.
+	if getsSlots && target.Group.Broken() && len(target.Followers) < target.Settings.MinSyncReplicas {
+		fs.addGrave(TargetCannotCommit, target.Address, target.Settings.MinSyncReplicas, len(target.Followers))
+	} else {
+		fs.fewReplicas(target, target.linked())
+	}
 	if target.DiskFails {
 		fs.add("risk.disk", target.Address)
 	}

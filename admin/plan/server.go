@@ -45,7 +45,9 @@ const (
 	UnknownDurability Durability = iota
 	NoPersistence
 	Snapshots
-	AppendOnly
+	AppendOnly // with appendfsync no
+	FsyncEverySecond
+	FsyncAlways
 )
 
 // Seen returns a server of which only INFO is known. status is zero if it has not answered.

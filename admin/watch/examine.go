@@ -64,7 +64,7 @@ func askSettings(send client.Sender) plan.Settings {
 	case aof == "": // CONFIG is not allowed
 		return plan.Settings{}
 	case aof == "yes":
-		s.Durability = plan.AppendOnly
+		s.Durability = aofDurability(get("appendfsync"))
 	case get("save") != "":
 		s.Durability = plan.Snapshots
 	}
@@ -73,6 +73,17 @@ func askSettings(send client.Sender) plan.Settings {
 	}
 	s.MinSyncReplicas, s.ClusterDatabases, s.TLSReplication = number("min-sync-replicas"), number("cluster-databases"), get("tls-replication")
 	return s
+}
+
+// aofDurability takes a server that does not tell its appendfsync to have the default.
+func aofDurability(appendfsync string) plan.Durability {
+	switch appendfsync {
+	case "no":
+		return plan.AppendOnly
+	case "always":
+		return plan.FsyncAlways
+	}
+	return plan.FsyncEverySecond
 }
 
 // Recheck asks a server again, and returns an error if it is no longer the one that a plan has checked.

@@ -38,7 +38,7 @@ func TestDrainEvictsKeysOnlyByForce(t *testing.T) {
 
 func TestSlotsMoveToALessSafeTargetOnlyByForce(t *testing.T) {
 	t.Parallel()
-	for setting, remedy := range map[string]string{"appendonly yes": "appendonly and save", "min-sync-replicas 1": "min-sync-replicas setting"} {
+	for setting, remedy := range map[string]string{"appendonly yes": "appendfsync and save", "min-sync-replicas 1": "min-sync-replicas setting"} {
 		t.Run(setting, func(t *testing.T) {
 			t.Parallel()
 			c := Start(t, "kk", "k")
@@ -130,5 +130,42 @@ func TestManagerWarnsOfAWeakReplicaAndOfTheLastOne(t *testing.T) {
 	}
 	if out := mustManage(t, true, "del-node", master.address(), added.ID); !strings.Contains(out, "is left without a replica") {
 		t.Error(out)
+	}
+}
+
+func TestSlotsMoveOnlyToATargetThatFsyncsAsOften(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kk", "", "--appendonly", "yes")
+	source, target := c.Masters[0], c.Masters[1]
+	reshard := []string{"reshard", source.address(), "--from", source.ID, "--to", target.ID, "--slots", "1", "--dry-run"}
+	policies := []string{"no", "everysec", "always"}
+	for i, own := range policies {
+		source.Must("CONFIG", "SET", "appendfsync", own)
+		for j, other := range policies {
+			target.Must("CONFIG", "SET", "appendfsync", other)
+			out, status := manage(t, true, reshard...)
+			if weaker := j < i; (status != 0) != weaker || strings.Contains(out, "has weaker persistence") != weaker {
+				t.Errorf("from %s to %s, the status is %d:\n%s", own, other, status, out)
+			}
+		}
+	}
+}
+
+func TestSynchronousTargetWithoutReplicasIsRefusedDespiteForce(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kk", "")
+	source, target := c.Masters[0], c.Masters[1]
+	target.Must("CONFIG", "SET", "min-sync-replicas", "1")
+	c.Until("that the target commits nothing", func() bool { return nodeinfo.Parse(target.Ask("INFO")).Group.Broken() })
+
+	reshard := []string{"reshard", source.address(), "--from", source.ID, "--to", target.ID, "--slots", "1", "--yes"}
+	for _, option := range []string{"--dry-run", "--force"} {
+		out, status := manage(t, true, append(reshard, option)...)
+		if status != 1 || !strings.Contains(out, "Add replicas to the target") || strings.Contains(out, "add --force") {
+			t.Errorf("with %s, the status is %d:\n%s", option, status, out)
+		}
+	}
+	if !source.Table().Myself().Slots.Has(0) {
+		t.Error("the slot has moved")
 	}
 }
