@@ -104,7 +104,7 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	var updated []string
 	for i, m := range p.Hosts {
 		own := append(fixed[i], jsonFile(hostFile, manifest{m.Name, p.deployment, p.history}))
-		changed, err := writeDirectory(filepath.Join(o.dir, m.Name), own, renderer{p, rootOf(m.Name), m}.files(), out)
+		changed, err := writeHost(filepath.Join(o.dir, m.Name), own, renderer{p, rootOf(m.Name), m}.files(), out)
 		if err != nil {
 			return err
 		}
@@ -159,6 +159,14 @@ func (p *project) writeTop(dir directory, fixed []file, out io.Writer) error {
 		return err
 	}
 	return p.dropMonitorConnection(dir)
+}
+
+// writeHost writes the directory of a host, without the files of nodes that it no longer has.
+func writeHost(path string, fixed, editable []file, out io.Writer) (changed bool, err error) {
+	if err := (directory{path: path}).dropObsolete(editable, out); err != nil {
+		return false, err
+	}
+	return writeDirectory(path, fixed, editable, out)
 }
 
 // writeDirectory replaces the fixed files, and merges the editable ones.

@@ -129,6 +129,34 @@ func (d directory) update(next []file, warnings io.Writer) (changed []string, er
 	return changed, err
 }
 
+// dropObsolete removes the generated files that have no next version. If a node of that name were added later, update would take such a
+// file for the operator's own, and keep its outdated content. One that was edited gets another name.
+func (d directory) dropObsolete(next []file, warnings io.Writer) error {
+	var former []file
+	if err := d.readJSON(formerFile, &former); err != nil {
+		return vfs.Gone(err)
+	}
+	for _, old := range former {
+		if slices.ContainsFunc(next, func(f file) bool { return f.Name == old.Name }) {
+			continue
+		}
+		path := filepath.Join(d.path, old.Name)
+		live, err := d.read(old.Name)
+		switch {
+		case err != nil: // it is gone, or unreadable
+		case live == old.Text:
+			err = os.Remove(path)
+		default:
+			fmt.Fprintf(warnings, "Warning: the deployment no longer uses %s. Your edits are kept in %[1]s.unused.\n", path)
+			err = os.Rename(path, path+".unused")
+		}
+		if vfs.Gone(err) != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (d directory) mergeAll(former, next []file, warnings io.Writer) (changed []string, err error) {
 	merged := slices.Clone(next)
 	for i, f := range next {

@@ -118,6 +118,30 @@ func TestRebuiltDirectoryKeepsTheSettingsOfEveryRelease(t *testing.T) {
 	}
 }
 
+// The first step generates three nodes for each host, with other passwords. A later --sync needs the third one's name again.
+func TestRebuiltDirectoryHasNoFilesOfOtherNodes(t *testing.T) {
+	t.Parallel()
+	original := filepath.Join(t.TempDir(), "shop")
+	initOutput(t, original, "cluster --no-tls --hosts a,b,c --async")
+	l := lose(t, original)
+	dir := l.rebuild("")
+	const third = "shop-6381.conf"
+	must(t, directory{path: filepath.Join(dir, "b")}.set(third, "timeout", "timeout 77\n"))
+
+	out := initOutput(t, dir, "cluster")
+	left, err := filepath.Glob(filepath.Join(dir, "*", third+"*"))
+	must(t, err)
+	if edited := filepath.Join(dir, "b", third+".unused"); !slices.Equal(left, []string{edited}) || !strings.Contains(out, edited) {
+		t.Errorf("%v are left:\n%s", left, out)
+	}
+
+	initOutput(t, dir, "cluster --sync")
+	added, err := directory{path: filepath.Join(dir, "a")}.read(third)
+	if err != nil || !strings.Contains(added, l.Passwords.Replication) {
+		t.Errorf("the added node lacks the deployment's password, error %v:\n%s", err, added)
+	}
+}
+
 func TestDirectoryRebuiltWithoutItsModeConvertsNothing(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"cluster", "sentinel"} {
