@@ -36,7 +36,7 @@ type Conn struct {
 	state       connState
 	sending     bool        // requests go to the socket: the connection is ready, and not stalled (silence.go)
 	refused     bool        // a reply of the current input has said that the server cannot serve
-	doomed      bool        // the server has withheld a reply, so it closes the connection and executes no further request
+	doomed      bool        // the server has withheld a reply or become a replica, so the connection is about to be closed
 	replaced    bool        // that reply has come from a former master, so the requests behind it have changed nothing
 	demoted     bool        // the server has said in the handshake that it is a replica, and the connection is for a master
 	timedOut    bool        // the connection is being closed because a reply is late
@@ -410,6 +410,8 @@ func (k *Conn) Refuses(reply []byte) bool {
 	}
 	if o.Follows && IsWithheld(reply) {
 		k.doomed, k.replaced = true, isFromFormerMaster(reply)
+	} else if why == Unable && k.needsMaster() && bytes.HasPrefix(wire.ErrorText(reply), []byte("READONLY ")) {
+		k.doomed, k.replaced = true, true // a Sentinel is about to close the connection, whatever request is on its way
 	}
 	if o.Eject && CannotWork(reply) {
 		k.refused = true
