@@ -148,7 +148,7 @@ func (j *job) checkAtServer(who backend.Credentials) (*backend.Login, []byte) {
 	var reply []byte
 	if who == (backend.Credentials{}) { // only a new connection tells: an old one stays authenticated when the server gets a password
 		e := newSubrequest(j.anyLiveKey(), true, wire.Words("PING")...)
-		e.kind = &backend.Kind{Login: nobodyLoggedIn, Proto: 2}
+		e.kind = &backend.Kind{Login: passwordProbe, Proto: 2}
 		reply = j.runAlone(e)
 	} else {
 		reply = j.runAs(backend.Kind{Proto: 2, Use: backend.PasswordChecks}, newSubrequest(j.anyLiveKey(), true, wire.Words(client.Login(who.User, who.Password)...)...))
@@ -173,6 +173,9 @@ func (b *loopPool) remember(who backend.Credentials) *backend.Login {
 
 // nobodyLoggedIn is the login of connections that send no password.
 var nobodyLoggedIn = &backend.Login{}
+
+// passwordProbe is the login of the connection that finds out whether a password is needed.
+var passwordProbe = &backend.Login{IsProbe: true}
 
 // runAs does what run does, on connections of another kind than the client's.
 func (j *job) runAs(kind backend.Kind, e *subrequest) []byte {

@@ -22,6 +22,7 @@ type Login struct {
 	Checked int64 // when a server has accepted them last
 	// DeniedNodeID says that the user is known to lack the permission for CLUSTER MYID.
 	DeniedNodeID bool
+	IsProbe      bool // its connections only find out whether a password is needed
 }
 
 // Credentials returns how the connection authenticates.

@@ -15,6 +15,9 @@ func (k *Conn) needsMaster() bool {
 	if k.Kind.Replica || k.Kind.Use == PasswordChecks || k.Kind.Use == Urgent || k.Kind.Use == ScriptLoads {
 		return false
 	}
+	if k.Kind.Login != nil && k.Kind.Login.IsProbe { // the server would take the refusal of HELLO for that of an application
+		return false
+	}
 	return k.Backend.Group.Settings.CheckRole && !k.Backend.Server.InCluster
 }
 
