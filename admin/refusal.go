@@ -38,7 +38,7 @@ func (r *Refusal) Error() string {
 		lines = append(lines, remedy.Error())
 	}
 	outcome := "These keys were not moved."
-	if !slices.ContainsFunc(r.Findings, func(f plan.Finding) bool { return !f.Kind.Forcible() }) {
+	if r.Findings.Forcible() {
 		outcome += " To move them all the same, add " + r.override + "."
 	}
 	return "*** " + strings.Join(append(lines, outcome), "\n*** ")

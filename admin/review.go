@@ -75,6 +75,9 @@ func (s *session) examine(ids ...string) map[string]*plan.Server {
 func (s *session) reviewTransfers(list []*transfer) error {
 	s.foreseen = migrations(list) // what --resume has finished is done
 	risks := s.risksOf(s.foreseen)
+	if !risks.Forcible() { // a target that cannot commit would not tell of its keys either
+		return s.refuseGrave(risks)
+	}
 	revivals, err := s.revivals(list)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"slices"
 	"strings"
 
 	"kvorum/admin/text"
@@ -70,6 +71,11 @@ func (f Finding) String() string { return f.Phrase().Error() }
 
 // Findings are in the order in which they are shown.
 type Findings []Finding
+
+// Forcible reports whether all findings are.
+func (fs Findings) Forcible() bool {
+	return !slices.ContainsFunc(fs, func(f Finding) bool { return !f.Kind.Forcible() })
+}
 
 func (fs *Findings) add(kind Kind, args ...any) { *fs = append(*fs, Finding{Kind: kind, Args: args}) }
 
