@@ -75,7 +75,7 @@ func special() map[string]rule {
 	alone := func(r rule) rule { r.alone = true; return r }
 	reading := func(r rule) rule { r.reads = true; return r }
 	anyServer := rule{way: toKeys, txn: atServer, reads: true}
-	subscribe, unsubscribe := rule{way: inSteps, guarded: true, subscribes: true}, steps((*job).unsubscribe)
+	subscribe, unsubscribe := rule{way: inSteps, steps: (*job).subscribeQueued, guarded: true, subscribes: true}, steps((*job).unsubscribe)
 	subscribe.confirms, unsubscribe.confirms = true, true
 	subscriptions := func(merge order.Merge) rule {
 		return rule{way: inSteps, steps: (*job).listSubscriptions, merge: merge, reads: true}

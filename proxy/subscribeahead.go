@@ -110,6 +110,13 @@ func (s *session) beginSubscribe(r *rule, args [][]byte) {
 	})
 }
 
+// subscribeQueued executes a subscription of a transaction, for which nobody has waited so far.
+func (j *job) subscribeQueued(r *rule, args [][]byte) []byte {
+	t := j.loopPool.drawTicket()
+	defer t.finish()
+	return j.subscribe(r, args, t)
+}
+
 // takePlanned returns the plan for a request whose turn has come. One that other requests have passed counts as just arrived: the client
 // would be disconnected otherwise, and would send the same series again.
 func (s *session) takePlanned(r *rule, args [][]byte) *plannedRequest {
