@@ -99,11 +99,23 @@ func TestScriptsWithoutKeys(t *testing.T) {
 	c.Want("EVALSHA "+name+" 0 *", "QUEUED")
 	c.Want("EXEC", "-EXECABORT Transaction discarded because of: "+keyspace[1:])
 
-	// Another proxy has not seen the script, and its file tolerates keys that a request does not name.
+	// kvorum shows a proxy the scripts that it has not seen.
+	showing := []*peer.Server{peer.StartKvorum(t), peer.StartKvorum(t)}
+	harmless := ""
+	for _, s := range showing {
+		direct := clientOn(t, connect(t, s.Sock()))
+		direct.Want("SCRIPT LOAD "+purge, name)
+		harmless = direct.Ask("SCRIPT LOAD return(9)")
+	}
+	sock, _ := start(t, pool{showing, []string{longTimeout}})
+	asking := clientOn(t, connect(t, sock))
+	asking.Want("EVALSHA "+harmless+" 0", "9")
+	asking.Want("EVALSHA "+name+" 0 *", keyspace)
+
+	// Redis does not, so the client has to send the source. This proxy's file tolerates keys that a request does not name.
 	sock, log := start(t, pool{d.masters, []string{longTimeout}})
 	other := clientOn(t, connect(t, sock))
-	other.Want("EVALSHA "+c.Ask("SCRIPT LOAD return(9)")+" 0", "9")
-	other.Want("EVALSHA "+name+" 0 *", keyspace)
+	other.Want("EVALSHA "+name+" 0 *", "-NOSCRIPT")
 	other.Want("EVAL "+purge+" 0 *", keyspace)
 	other.Want("EVAL return(redis.call('GET',ARGV[1])) 0 none", "nil")
 	awaitLog(t, log, "EVAL names no keys although its script uses some")
