@@ -18,7 +18,7 @@ type Failover struct {
 	TLS       bool      // the addresses are TLS ports
 
 	Sentinels   bool
-	Coordinated bool  // the Sentinel is asked to swap the roles, or else to abort
+	Coordinated bool  // the Sentinel stops the master's writes before the promotion, or else aborts
 	DownMaxMs   int64 // a Redis Sentinel promotes no replica whose link has been down for longer; 0 if unknown
 	Cluster     bool
 	Majority    bool // most masters of the cluster work

@@ -20,7 +20,7 @@ type effects struct {
 var (
 	unreachable = []string{
 		"problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.replica.down", "problem.sentinel.down",
-		"problem.proxy.down", "problem.proxy.login", "problem.witness.down", "problem.down",
+		"problem.proxy.down", "problem.proxy.login", "problem.witness.down", "problem.down", "problem.master.replaced",
 	}
 	// presumedDead adds what would be wrong advice about a server that runs.
 	presumedDead = append([]string{

@@ -101,10 +101,10 @@ func TestNodeThatWasNotHeardIsAProblem(t *testing.T) {
 }
 
 func TestOutageEndsBeforeTheHostReturns(t *testing.T) {
-	host, master := Problem{Level: Bad, Says: text.Say("problem.machine")}, Problem{Level: Bad, Says: text.Say("problem.master.failed")}
+	host, master := Problem{Level: Bad, Says: text.Say("problem.machine")}, Problem{Level: Bad, Says: text.Say("problem.master.failed"), about: []string{"a:1"}}
 	var j journal
 	for i, problems := range [][]Problem{{host, master}, {host, master}, {host}, {host}} {
-		j.timeOutage(&Overview{AtMs: 3000 * int64(i+1), Problems: problems})
+		j.timeOutage(&Overview{AtMs: 3000 * int64(i+1), Problems: problems, Nodes: []*Node{{Address: "a:1", Role: Master}}})
 	}
 	if len(j.events) != 1 || !strings.Contains(j.events[0].Says.Error(), "ended after about 6 s") {
 		t.Error(j.events)

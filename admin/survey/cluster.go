@@ -111,6 +111,14 @@ func addressOf(n *nodetable.Node) string {
 	return fmt.Sprintf("%.8s:0", n.ID)
 }
 
+// gossipWithin is for how long cluster nodes may disagree about a node that has joined or left.
+const gossipWithin = 5 * time.Second
+
+// hasNodesOf reports whether two views list the same nodes.
+func (v *clusterView) hasNodesOf(other *clusterView) bool {
+	return len(v.lines) == len(other.lines) && !slices.ContainsFunc(v.lines, func(n nodetable.Node) bool { return other.lines.ByID(n.ID) == nil })
+}
+
 // maybeBelieve makes a view the one that is shown, unless there is reason to prefer the one before.
 func (s *Survey) maybeBelieve(view *clusterView) {
 	if view.author.info.CopyOf != "" {
@@ -132,9 +140,13 @@ func (s *Survey) maybeBelieve(view *clusterView) {
 	if old != nil && old.author != view.author && old.author.state == Answers && s.members[old.author.address] == old.author {
 		known := old.lines.ByID(view.own.id) != nil
 		cutOff := !view.author.cluster.OK && old.author.cluster.OK
-		if !known || cutOff || view.epoch < old.epoch && time.Since(s.viewAt) < time.Minute {
+		unaware := !view.hasNodesOf(old) && time.Since(s.nodesChangedAt) < gossipWithin
+		if !known || cutOff || unaware || view.epoch < old.epoch && time.Since(s.viewAt) < time.Minute {
 			return
 		}
+	}
+	if s.view != nil && !view.hasNodesOf(s.view) {
+		s.nodesChangedAt = time.Now()
 	}
 	s.view, s.viewAt = view, time.Now()
 }
@@ -185,11 +197,14 @@ func (s *Survey) groupsOfCluster(p *Overview) {
 	}
 }
 
-// compareGroups orders shards by their first slot. Groups without slots come last.
+// compareGroups orders shards by their first slot. Groups without slots come later, and superseded ones last.
 func (p *Overview) compareGroups(a, b *Group) int {
 	first := func(g *Group) int {
-		if n := p.Node(g.Master); len(n.Slots) > 0 {
+		switch n := p.Node(g.Master); {
+		case len(n.Slots) > 0:
 			return n.Slots[0][0]
+		case n.supersededBy != nil:
+			return slot.Count + 1
 		}
 		return slot.Count
 	}

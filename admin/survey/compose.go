@@ -14,7 +14,7 @@ import (
 // compose returns the nodes and groups as the members describe them.
 func (s *Survey) compose(rings []*ring, before *Overview) *Overview {
 	p := &Overview{AtMs: time.Now().UnixMilli(), byAddress: map[string]*Node{}, byAlias: map[string]*Node{}}
-	p.suspicions = map[string]time.Time{}
+	p.suspicions, p.isFirst = map[string]time.Time{}, before == nil || !before.Ready
 	if before != nil {
 		p.formerSuspicions = before.suspicions
 	}
@@ -47,7 +47,6 @@ func (s *Survey) compose(rings []*ring, before *Overview) *Overview {
 	p.nameHosts()
 	p.assumeWitnesses()
 	p.groupTheRest()
-	slices.SortStableFunc(p.Groups, p.compareGroups)
 	for _, n := range p.Nodes {
 		if master := p.Node(n.Master); master != nil && n.State == Answers {
 			p.measureLag(n, master)
@@ -64,8 +63,13 @@ func (s *Survey) compose(rings []*ring, before *Overview) *Overview {
 			p.Total.addLoad(&n.Stats)
 		}
 	}
-	for _, g := range p.DistinctGroups() { // the data count once, and are not gone when only their master is
+	p.findSuperseded(s.options.OneDataset)
+	slices.SortStableFunc(p.Groups, p.compareGroups)
+	for _, g := range p.Holders() { // the data count once, and are not gone when only their master is
 		n := p.Node(g.Master)
+		if n.supersededBy != nil {
+			continue
+		}
 		if n.State != Answers {
 			n = cmp.Or(p.Successor(g), n)
 		}

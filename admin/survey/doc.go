@@ -3,7 +3,7 @@
 //	server ◄── probe ─┐                   ┌─ discovery which servers there are
 //	server ◄── probe ─┼─ reports ─► owner ┼─ compose   who is the master of what, and the stats  ─► Overview
 //	server ◄── probe ─┘                   ├─ problems  what is wrong, each cause before its consequences
-//	                                      └─ events, history
+//	                                      └─ events, outages, history
 //
 // Each server has a goroutine, its probe, which asks a little more often than once a second. One goroutine, the owner, has
 // all state and never waits for the network. Any goroutine may call the methods of a Survey.

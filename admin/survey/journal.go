@@ -18,7 +18,12 @@ type journal struct {
 	moved  map[[2]string]*movedSlots
 	owners []*Node // the last master that each slot was seen with
 
-	outageSinceMs int64 // 0 while clients are served
+	masters     map[string]string // the master that each replica has last followed, until its promotion is noted
+	hadProblems bool              // since the last event.well
+
+	outageSinceMs int64            // 0 while clients are served
+	servedAtMs    int64            // the end of the last outage
+	replacedAtMs  map[string]int64 // when masters were replaced that have not been heard of since
 }
 
 // movedSlots is the event about the slots that one master has given to another one.
@@ -35,46 +40,27 @@ func (j *journal) add(p *Overview, level string, says text.Phrase) Event {
 
 // compare notes what has changed between two overviews, and returns all events.
 func (j *journal) compare(before, now *Overview) []Event {
-	if before.Ready {
-		j.compareNodes(before, now)
-	} else {
+	if now.isFirst {
+		j.masters, j.replacedAtMs = map[string]string{}, map[string]int64{}
 		j.add(now, Note, text.Say("event.began"))
+	} else {
+		j.compareNodes(before, now)
 	}
 	j.compareSlots(now)
-	same := func(a Problem) func(Problem) bool {
-		return func(b Problem) bool { return a.Says.Key == b.Says.Key && a.Node == b.Node }
-	}
+	j.compareRoles(now)
 	for _, p := range slices.Backward(now.Problems) {
-		if !slices.ContainsFunc(before.Problems, same(p)) {
+		if !slices.ContainsFunc(before.Problems, func(old Problem) bool { return old.identity() == p.identity() }) {
 			j.add(now, p.Level, p.Says)
 		}
 	}
 	j.timeOutage(now)
-	if len(before.Problems) > 0 && len(now.Problems) == 0 {
+	if len(now.Problems) > 0 {
+		j.hadProblems = true
+	} else if j.hadProblems && !now.Changing {
+		j.hadProblems = false
 		j.add(now, Good, text.Say("event.well"))
 	}
 	return j.events
-}
-
-// outages are the problems during which requests fail, if they are Bad. A dead host is none once its masters are replaced.
-var outages = []string{
-	"problem.nobody", "problem.cert.expired", "problem.election", "problem.election.waits", "problem.slots.lost", "problem.slots.unserved", "problem.cluster",
-	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing",
-	"problem.master.follows", "problem.circle", "problem.stalled", "problem.stopping", "problem.disk", "problem.loading", "problem.busy",
-	"problem.disk.lone", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
-	"problem.site.lost", "problem.site.promoting", "problem.site.replaced", "problem.site.waits", "problem.site.shard",
-}
-
-// timeOutage notes when an outage has ended, which may be long before all nodes are healthy.
-func (j *journal) timeOutage(now *Overview) {
-	out := slices.ContainsFunc(now.Problems, func(p Problem) bool { return p.Level == Bad && slices.Contains(outages, p.Says.Key) })
-	switch {
-	case out && j.outageSinceMs == 0:
-		j.outageSinceMs = now.AtMs
-	case !out && j.outageSinceMs != 0:
-		j.add(now, Good, text.Say("event.served", max((now.AtMs-j.outageSinceMs+500)/1000, 1)))
-		j.outageSinceMs = 0
-	}
 }
 
 func (j *journal) compareNodes(before, now *Overview) {
@@ -87,10 +73,6 @@ func (j *journal) compareNodes(before, now *Overview) {
 			j.add(now, Note, text.Say("event.joined", n.Address))
 		case old.State == Silent && n.State == Answers:
 			j.add(now, Good, text.Say("event.back", n.Address))
-		case old.Role == Replica && n.Role == Master && old.Master != "" && old.Master != n.Address:
-			j.add(now, Good, text.Say("event.promoted", n.Address, old.Master))
-		case n.Role == Replica && n.Master != old.Master && n.Master != "" && old.Role != "":
-			j.add(now, Note, text.Say("event.follows", n.Address, n.Master))
 		}
 	}
 	for _, n := range now.Where(func(n *Node) bool { return n.replaced }) {
@@ -98,7 +80,7 @@ func (j *journal) compareNodes(before, now *Overview) {
 	}
 	for _, old := range before.Nodes {
 		if now.Node(old.Address) == nil {
-			j.add(now, Note, text.Say("event.left", old.Address))
+			j.add(now, Note, text.Say("event.left", old.Name()))
 		}
 	}
 }
@@ -110,11 +92,13 @@ func (j *journal) compareSlots(now *Overview) {
 	if j.owners == nil {
 		j.owners, j.moved = make([]*Node, slot.Count), map[[2]string]*movedSlots{}
 	}
+	inherits := func(n, old *Node) bool { return j.masters[n.Address] == old.Address }
 	counts := map[[2]string]int{}
 	for _, n := range now.Nodes {
 		for _, r := range n.Slots {
 			for number := r[0]; number <= r[1]; number++ {
-				if old := j.owners[number]; old != nil && old.Address != n.Address {
+				// The slots that a replica inherits from its master are part of its promotion.
+				if old := j.owners[number]; old != nil && old.Address != n.Address && !inherits(n, old) {
 					counts[[2]string{old.Address, n.Address}]++
 				}
 				j.owners[number] = n
@@ -133,6 +117,10 @@ func (j *journal) compareSlots(now *Overview) {
 				return e.AtMs == earlier.event.AtMs && slices.Equal(e.Says.Args, earlier.event.Says.Args)
 			})
 		}
-		j.moved[pair] = &movedSlots{j.add(now, Note, text.Say("event.slots", count, pair[0], pair[1])), count}
+		says := text.Say("event.slots", count, pair[0], pair[1])
+		if count == 1 {
+			says.Key = "event.slot"
+		}
+		j.moved[pair] = &movedSlots{j.add(now, Note, says), count}
 	}
 }

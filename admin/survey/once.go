@@ -38,12 +38,32 @@ func Once(o Options) *Overview {
 	}
 }
 
+// Glance returns the first overview in which all nodes have been asked. Unlike that of Once, it has no rates, lacks the problems that take
+// time to show, and may have some that are about to pass.
+func Glance(o Options) *Overview {
+	ctx, stop := context.WithCancel(context.Background())
+	s := Start(ctx, o)
+	defer s.Wait()
+	defer stop()
+	return s.AwaitReady()
+}
+
+// AwaitReady returns the newest overview as soon as it is Ready.
+func (s *Survey) AwaitReady() *Overview {
+	return s.await(func(p *Overview) bool { return p.Ready })
+}
+
 // AwaitNodes returns the first overview in which each node that others name has been asked, or the one after onceMax.
 func (s *Survey) AwaitNodes() *Overview {
+	return s.await(func(p *Overview) bool {
+		return p.Ready && s.listening.Load() == 0 && !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.State == Asked })
+	})
+}
+
+func (s *Survey) await(suffices func(*Overview) bool) *Overview {
 	for began := time.Now(); ; {
 		p, next := s.Overview()
-		asked := p.Ready && s.listening.Load() == 0 && !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.State == Asked })
-		if asked || time.Since(began) > onceMax {
+		if suffices(p) || time.Since(began) > onceMax {
 			return p
 		}
 		select {
@@ -54,9 +74,9 @@ func (s *Survey) AwaitNodes() *Overview {
 	}
 }
 
-// withUnexamined returns a copy of the overview in which the nodes that have not been heard yet are problems.
+// withUnexamined returns a copy of the overview in which the nodes that have not been heard yet, and what has not passed, are problems.
 func (p *Overview) withUnexamined() *Overview {
-	d := &diagnosis{Overview: new(*p), found: slices.Clone(p.Problems)}
+	d := &diagnosis{Overview: new(*p), found: slices.Concat(p.Problems, p.held)}
 	for _, n := range p.Where(func(n *Node) bool { return n.State == Asked }) {
 		d.add(Warning, n, text.Say("problem.unexamined", n.Address), "")
 	}

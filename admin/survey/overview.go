@@ -50,6 +50,8 @@ type Overview struct {
 	Replication Replication `json:"replication"`
 	// Unsure says that there may be further masters: see Unknown.
 	Unsure bool `json:"unsure,omitempty"`
+	// Changing says that something is not in order, which is no problem unless it lasts: see holdPassing.
+	Changing bool `json:"changing,omitempty"`
 
 	byAddress map[string]*Node
 	byAlias   map[string]*Node
@@ -61,14 +63,16 @@ type Overview struct {
 	slowDNS   nodeinfo.SlowDNS // of this process
 	undecided bool             // a later overview may have more nodes or problems, although nothing changes
 
-	noSiteServes bool // see siteOutage
+	noSiteServes bool      // see siteOutage
+	isFirst      bool      // no earlier overview was Ready
+	held         []Problem // see holdPassing
 
 	suspicions, formerSuspicions map[string]time.Time // of this overview and the one before: see suspect
 }
 
 // Stats are the numbers of a server, or of all servers together. Rates are per second.
 type Stats struct {
-	Requests  int64 `json:"requests"` // rate of requests
+	Requests  int64 `json:"requests"` // rate of the commands of clients
 	Memory    int64 `json:"memory"`   // bytes of memory; of a proxy its resident set
 	MemoryMax int64 `json:"memoryMost,omitempty"`
 	Keys      int64 `json:"keys"`
@@ -135,7 +139,8 @@ type Node struct {
 	waited   bool     // see Waited
 	member   *member  // only the owner's goroutine may use the member
 
-	lagReported bool // BehindMs is what the master has measured
+	lagReported  bool  // BehindMs is what the master has measured
+	supersededBy *Node // of a master: see findSuperseded
 }
 
 // Works reports whether the node answers, and nobody counts it as failed.

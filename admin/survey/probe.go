@@ -25,6 +25,7 @@ const (
 // report is what one round of questions has found out about a server.
 type report struct {
 	from     *member
+	askedAt  time.Time
 	at       time.Time
 	took     time.Duration
 	err      error
@@ -91,15 +92,14 @@ type probe struct {
 func (p *probe) run(ctx context.Context) {
 	// The first pause is of any length, so that the servers are not all asked at the same moment.
 	for pause := rand.N(askEvery); ; pause = askEvery {
-		began := time.Now()
-		r := &report{from: p.member}
+		r := &report{from: p.member, askedAt: time.Now()}
 		reused := p.conn != nil
 		r.err = p.ask(ctx, r)
 		if s, ok := errors.AsType[*reach.Silence](r.err); ok && reused && !s.TimedOut { // a failover closes all connections
 			r.err = p.ask(ctx, r)
 		}
 		p.s.deliver(ctx, r)
-		if !process.Pause(ctx, pause-time.Since(began)) {
+		if !process.Pause(ctx, pause-time.Since(r.askedAt)) {
 			return
 		}
 	}
@@ -146,6 +146,9 @@ func (p *probe) ask(ctx context.Context, r *report) (err error) {
 // need no password although others do.
 func (p *probe) dial(ctx context.Context, sentinel bool) (*reach.Conn, error) {
 	o := &p.s.options
+	if o.LoginAt != nil {
+		return reach.DialWithin(ctx, p.address, o.LoginAt(p.address), answerMax)
+	}
 	logins := []client.Dialer{o.Login, o.SentinelLogin}
 	if sentinel {
 		logins = logins[1:]

@@ -57,7 +57,7 @@ var problemOrder = []string{
 	"problem.dns.own", "problem.nobody", "problem.unformed", "problem.site.outdated", "problem.site.waits", "problem.site.shard",
 	"problem.election", "problem.election.waits", "problem.minority", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
-	"problem.circle", "problem.empty", "problem.empty.watched", "problem.empty.refused",
+	"problem.split", "problem.circle", "problem.empty", "problem.empty.watched", "problem.empty.refused",
 	"problem.stalled", "problem.stopping", "problem.host.removed",
 	"problem.busy", "problem.disk", "problem.disk.lone", "problem.witness.disk", "problem.witness.emptied",
 	"problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
@@ -65,7 +65,7 @@ var problemOrder = []string{
 	"problem.sentinel.refused", "problem.sentinel.copied", "problem.dns", "problem.unexamined", "problem.unheard",
 	"problem.refuses", "problem.proxy.down", "problem.proxy.login",
 	"problem.proxy", "problem.proxy.replica", "problem.astray", "problem.misled", "problem.unseen",
-	"problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.witness.down", "problem.down",
+	"problem.loading", "problem.master.replaced", "problem.replica.down", "problem.sentinel.down", "problem.witness.down", "problem.down",
 	"problem.link", "problem.replica.master", "problem.replica.other", "problem.behind.preferred", "problem.behind",
 	"problem.change.revisions", "problem.change.sync", "problem.change.missing", "problem.change.removal",
 	"problem.site.fenced", "problem.site.roles", "problem.site.down", "problem.standby.down", "problem.site.outside", "problem.standby.none",
@@ -129,6 +129,7 @@ func problemsOf(p *Overview) []Problem {
 		d.syncWarning(g)
 	}
 	for _, g := range p.DistinctGroups() {
+		d.splitBrain(p.Node(g.Master))
 		d.replicaPasswords(g)
 		if p.failsOverItself(g) {
 			d.failoverPasswords(g, Warning)
@@ -147,6 +148,7 @@ func problemsOf(p *Overview) []Problem {
 	d.certificates(urgent, Warning)
 	d.clientUsage(Warning)
 	d.installations()
+	d.holdPassing()
 	slices.SortStableFunc(d.found, func(a, b Problem) int {
 		// "bad" comes before "warn" in the alphabet, too.
 		return cmp.Or(cmp.Compare(a.Level, b.Level), cmp.Compare(slices.Index(problemOrder, a.Says.Key), slices.Index(problemOrder, b.Says.Key)))
@@ -265,7 +267,8 @@ func (d *diagnosis) slots() {
 	if unserved > 0 {
 		d.add(Bad, nil, text.Say("problem.slots.unserved", unserved), "", Fix{"action": "repair"}).Commands = d.manage("fix")
 	} else if len(sayDown) > 0 && !masterDown {
-		d.add(Bad, sayDown[0], text.Say("problem.cluster", sayDown[0].Address, len(sayDown)), "")
+		n := append(only(sayDown, (*Node).hasClients), sayDown...)[0]
+		d.add(levelOf(n), n, text.Say("problem.cluster", n.Address, len(sayDown)), "")
 	}
 }
 
@@ -277,12 +280,17 @@ func (d *diagnosis) master(g *Group) {
 	switch successor := d.Successor(g); {
 	case !n.down():
 		d.replication(g, n)
+	case n.supersededBy != nil:
+		p := d.add(Warning, n, text.Say("problem.master.replaced", n.Address, n.supersededBy.Address), n.Reason)
+		if len(g.Replicas) == 0 {
+			p.Fixes = []Fix{{"action": "remove", "node": n.Address}}
+		}
 	case len(d.stranded(g)) > 0: // see elections
 	case d.Cluster && n.SlotCount == 0:
 		d.add(Warning, n, text.Say("problem.down", n.Address), n.Reason, Fix{"action": "remove", "node": n.Address})
 	case successor == nil && d.Cluster:
 		d.add(Bad, n, text.Say("problem.slots.lost", n.Address, n.SlotCount), n.Reason, Fix{"action": "repair", "abandon": "yes"})
-	case len(g.Replicas)+len(g.Sentinels) == 0 && len(d.Groups) > 1: // a failover leaves a dead master like this
+	case len(g.Replicas)+len(g.Sentinels) == 0 && len(d.Groups) > 1: // it may have been taken out of a pool
 		d.add(Bad, n, text.Say("problem.master.alone", n.Address), n.Reason, Fix{"action": "remove", "node": n.Address})
 	case successor == nil:
 		d.add(Bad, n, text.Say("problem.master.alone", n.Address), n.Reason)
@@ -308,7 +316,7 @@ func (d *diagnosis) replication(g *Group, n *Node) {
 	}
 	refusedWrites := m.grown(recently, func(k *mark) int64 { return k.noReplicas }) > 0
 	if good := m.info.GoodReplicas; good != nil && (*good < max(m.audit.minReplicas, 1) || refusedWrites) {
-		d.add(Bad, n, text.Say("problem.few", n.Address), "").send(n, "CONFIG SET min-replicas-to-write "+strconv.Itoa(*good))
+		d.add(levelOf(n), n, text.Say("problem.few", n.Address), "").send(n, "CONFIG SET min-replicas-to-write "+strconv.Itoa(*good))
 	}
 	d.syncSetting(g, n)
 	d.emptied(g, n)
@@ -405,7 +413,7 @@ func isAuthError(reply string) bool {
 
 // levelOf returns the level of a problem that makes a server refuse writes.
 func levelOf(n *Node) string {
-	if n.Role == Master {
+	if n.hasClients() {
 		return Bad
 	}
 	return Warning
@@ -436,7 +444,9 @@ func (d *diagnosis) memory(n *Node) {
 }
 
 func (d *diagnosis) replica(n *Node) {
-	if master := d.Node(n.Master); n.Role != Replica || (master != nil && (master.down() || master.member.info.Recovering)) {
+	master := d.Node(n.Master)
+	awaitsMaster := master != nil && master.supersededBy == nil && (master.down() || master.member.info.Recovering)
+	if n.Role != Replica || awaitsMaster {
 		return // the problem is the master's
 	}
 	switch info := n.member.info; {

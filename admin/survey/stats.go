@@ -49,9 +49,11 @@ func markOf(r *report) mark {
 	}
 }
 
-// housekeeping lists the commands that monitoring, Sentinels and replication send all the time. They do not count for the latency: on
-// a quiet server it would be that of the dashboard's own INFO.
-var housekeeping = []string{"info", "ping", "hello", "auth", "client", "cluster", "config", "pubsub", "replconf", "psync", "sync", "syncgroup", "role"}
+// housekeeping lists the commands that monitoring, Sentinels and replication send all the time. They count neither as requests nor
+// for the latency: on a quiet server both would be those of the dashboard's own INFO.
+var housekeeping = []string{
+	"info", "ping", "hello", "auth", "acl", "client", "cluster", "config", "pubsub", "replconf", "psync", "sync", "syncgroup", "role",
+}
 
 func loadOf(r *report) load {
 	info, l := r.fields, load{at: r.at}
@@ -114,7 +116,7 @@ func (m *member) stats() Stats {
 		f.Clients, f.Memory = info.Number("proxy_connected_clients"), info.Number("proxy_used_memory_rss")
 		return f
 	}
-	f.Requests, f.Clients, f.Keys = info.Number("instantaneous_ops_per_sec"), info.Number("connected_clients"), info.Keys()
+	f.Requests, f.Clients, f.Keys = int64(math.Round(f.calls)), info.Number("connected_clients"), info.Keys()
 	f.Memory, f.MemoryMax = info.Number("used_memory"), info.Number("maxmemory")
 	f.Unsaved, f.AOF = info.Number("rdb_changes_since_last_save"), info.Number("aof_enabled")
 	f.Saving = max(info.Number("rdb_bgsave_in_progress"), info.Number("aof_rewrite_in_progress"))

@@ -28,7 +28,7 @@ func TestLagNeedsAComparableOffset(t *testing.T) {
 	}
 }
 
-// Rates come from counters, and the latency from the commands of clients, weighted by their number.
+// Rates come from counters, and requests and the latency from the commands of clients.
 func TestRatesAndLatency(t *testing.T) {
 	const idle = "role:master;cmdstat_info:calls=1,usec=900"
 	p := overviewOf(map[string][]string{
@@ -39,8 +39,8 @@ func TestRatesAndLatency(t *testing.T) {
 		"c:1": {idle, "role:master;cmdstat_info:calls=2,usec=1800"},
 	})
 	for address, want := range map[string]string{
-		"":    "[0,0,0,0,4,0,null,10,4,5,600,700,8,1,0]",
-		"b:1": "[0,0,0,0,10,0,null,null,0,0,0,0,0,0,0]",
+		"":    "[40,0,0,0,4,0,null,10,4,5,600,700,8,1,0]",
+		"b:1": "[10,0,0,0,10,0,null,null,0,0,0,0,0,0,0]",
 		"c:1": "[0,0,0,0,null,0,null,null,0,0,0,0,0,0,0]",
 	} {
 		f := &p.Total

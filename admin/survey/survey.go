@@ -31,6 +31,11 @@ type Options struct {
 	SentinelLogin client.Dialer
 	Backup        string // HOST:PORT of the metrics of kvorum backup run; "" if there is none
 
+	// LoginAt, if it is set, replaces both logins. It is called for each new connection, by any goroutine.
+	LoginAt func(address string) client.Dialer
+	// OneDataset says that the deployment is meant to have one master, unless it is a cluster.
+	OneDataset bool
+
 	once bool // see Once
 }
 
@@ -62,7 +67,8 @@ type Survey struct {
 	viewAt  time.Time
 	journal journal
 
-	forgotAt time.Time // when Forget was last called
+	forgotAt       time.Time // when Forget was last called
+	nodesChangedAt time.Time // when view last gained or lost a node
 }
 
 // member is a server that is watched.
@@ -71,7 +77,7 @@ type member struct {
 	stop     context.CancelFunc
 	state    string
 	reason   string
-	since    time.Time // when the state began
+	since    time.Time // when the round of questions began that has found the state
 	managed  bool      // Sentinels or a cluster have listed the server, so they also say when it is gone
 	heard    bool      // a Sentinel that has announced itself
 	named    bool      // another server names this one now
@@ -218,7 +224,7 @@ func (s *Survey) take(r *report) (urgent bool) {
 		if m.state != Asked {
 			s.ExpectChange()
 		}
-		m.state, m.since = state, time.Now()
+		m.state, m.since = state, r.askedAt
 	}
 	m.reason = text.Line(text.Head(reason, 300))
 	if r.err != nil {

@@ -186,18 +186,29 @@ func (r *report) text() string {
 		}
 	}
 
-	for rest := slices.Concat(r.Problems, r.Notes); len(rest) > 0; {
-		end := 1
-		for end < len(rest) && rest[end].Consequence {
-			end++
-		}
-		writeProblem(&b, rest[0], rest[1:end])
-		rest = rest[end:]
-	}
+	writeProblems(&b, slices.Concat(r.Problems, r.Notes))
 	if r.Healthy {
 		b.WriteString("\n[OK] The deployment is healthy.\n")
 	}
 	return b.String()
+}
+
+// Problems returns the problems of an overview as kvorum status prints them; "" if the deployment is healthy.
+func Problems(p *survey.Overview) string {
+	var b strings.Builder
+	writeProblems(&b, newReport(p, "").Problems)
+	return b.String()
+}
+
+func writeProblems(b *strings.Builder, problems []problem) {
+	for rest := problems; len(rest) > 0; {
+		end := 1
+		for end < len(rest) && rest[end].Consequence {
+			end++
+		}
+		writeProblem(b, rest[0], rest[1:end])
+		rest = rest[end:]
+	}
 }
 
 // writeProblem writes a problem with its remedy. Its consequences get none: that could be wrong while the cause lasts.

@@ -113,7 +113,7 @@ func TestReplicaStartsWithAnOutdatedAOF(t *testing.T) {
 		until(t, "for the snapshot", p, func() bool { return ask(t, port+1, "SAVE") == "OK" })
 		if value == "crash" {
 			crash(t, p, port+1, "")
-			p.await("all nodes are healthy again")
+			p.await("All nodes are healthy again")
 		} else {
 			p.stop()
 			p = started(t, args...)
@@ -135,7 +135,7 @@ func TestOutdatedMasterDoesNotRollBackItsReplica(t *testing.T) {
 	wantReply(t, ask(t, port, "SET", "a", "later"), "OK")
 	until(t, "for the write", p, func() bool { return ask(t, port+1, "GET", "a") == "later" })
 	crash(t, p, port, "")
-	p.await("all nodes are healthy again")
+	p.await("All nodes are healthy again")
 	wantReply(t, ask(t, port, "GET", "a"), "later")
 	wantReply(t, ask(t, port+1, "GET", "a"), "later")
 }

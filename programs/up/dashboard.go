@@ -71,12 +71,8 @@ func (r *run) startPage(port string) error {
 		o.Listen = host + ":" + port
 	}
 	o.Survey.Name = fmt.Sprintf("%s :%d", r.d.Kind, r.d.Port)
-	for _, n := range r.nodes {
-		if !r.d.isCluster() || !n.isRemoved() { // it would count as a master of the cluster, and could not be added again
-			o.Survey.Seeds = append(o.Survey.Seeds, client.Address(host, n.port))
-		}
-		o.Survey.Login.TLS, o.Survey.SentinelLogin.TLS = n.health.trust, n.health.trust
-	}
+	o.Survey.Seeds, o.Survey.OneDataset = seedsOf(r.nodes), true
+	o.Survey.Login.TLS, o.Survey.SentinelLogin.TLS = r.nodes[0].health.trust, r.nodes[0].health.trust
 	o.Survey.SentinelLogin.Password = r.sentinelPassword()
 	password, agreed := r.commonPassword()
 	remark := ""

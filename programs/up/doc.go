@@ -8,14 +8,16 @@
 //	           ├─ remember     the directives of earlier starts
 //	           ├─ files        what a server will start with
 //	           ├─ emptied      masters that have lost their data, and must not start
-//	           ├─ health       what the nodes say about themselves
-//	           ├─ jointhealth  what is wrong between nodes that find themselves healthy
+//	           ├─ poll         whether the nodes answer, and their roles
+//	           ├─ start        the wait until the deployment serves
+//	           ├─ roles        saves the roles where the servers do not
 //	           ├─ stop         the order in which nodes end, and those that had to be killed
 //	           ├─ writes       whether masters that need replicas take writes
 //	           ├─ dashboard    the dashboard, which runs in this process
 //	           ├─ master       which node is the master, where no Sentinels decide
 //	           ├─ proxy        the address that follows the master, served by this process
-//	           └─ watch        what has changed, as lines of text
+//	           ├─ status       kvorum up status
+//	           └─ watch        problems and events, which come from package survey
 //
 // The files of a new deployment already describe the finished one: nodes.conf names all nodes and their
 // slots, sentinel.conf all replicas and Sentinels. So nodes need not get to know each other first, and the

@@ -78,6 +78,16 @@ func (r *run) checkEmptiedRestart(master *node) error {
 	return fmt.Errorf("%s. To keep the keys, %s", emptiedText(master), promotionStep(r.d))
 }
 
+// promotionStep says how an operator makes the replica with the newest data the master.
+func promotionStep(d *deployment) string {
+	const loss = ", which undoes the writes and deletions that it has missed; offsets compare only within one master_replid"
+	if d.Kind == sentinel {
+		return "set replica-priority 0 on all replicas but the one with the highest slave_repl_offset, and send a Sentinel " +
+			"SENTINEL FAILOVER " + masterName + loss + "; then set the priorities back"
+	}
+	return "send the replica with the highest slave_repl_offset REPLICAOF NO ONE, and point all other servers to it" + loss
+}
+
 func emptiedText(master *node) string {
 	return fmt.Sprintf("the master %d has no data in %s, and its first write would erase the keys of its replicas", master.port, master.workDir())
 }

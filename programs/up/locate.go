@@ -208,8 +208,8 @@ func processOf(dir string) string {
 	return "pid " + string(id)
 }
 
-// howEnded says how the node of a directory has ended.
+// howEnded says how the node of a directory has ended, or else that it hangs.
 func howEnded(dir string) string {
 	text, _ := os.ReadFile(filepath.Join(dir, endedFile)) // without the file nobody has noticed yet
-	return cmp.Or(string(text), notRunning)
+	return cmp.Or(string(text), unresponsive)
 }

@@ -81,7 +81,7 @@ func (r *run) findMaster() {
 		r.saveMaster()
 	}
 	r.followMaster()
-	if warning := r.mastersWarning(); warning != "" {
+	if warning := r.endpointWarning(); warning != "" {
 		r.say("Warning: %s", warning)
 	}
 }
@@ -161,28 +161,19 @@ func (r *run) successor(present *node) *node {
 	return nil
 }
 
-// mastersWarning returns what the user must know if kvorum up replication has several masters, or its endpoint leads to none, or "".
-func (r *run) mastersWarning() string {
-	var ports []string
-	for _, n := range r.nodes {
-		if n.servesAsMaster() {
-			ports = append(ports, n.name())
-		}
-	}
-	if r.d.Kind != replication {
+// endpointWarning says where the endpoint of kvorum up replication leads, if the roles do not tell; else it returns "".
+func (r *run) endpointWarning() string {
+	present := r.nodeAt(r.succession.master)
+	if r.d.Kind != replication || present == nil {
 		return ""
 	}
-	present := r.nodeAt(r.succession.master)
-	if present != nil && (present.seen.master != 0 || silent(&present.seen) && len(ports) > 0) {
+	hasOther := slices.ContainsFunc(r.nodes, func(n *node) bool { return n != present && n.servesAsMaster() })
+	if present.seen.master != 0 || silent(&present.seen) && hasOther {
 		return fmt.Sprintf("the master endpoint leads to %d, which is down or a replica. It follows when that server runs and replicates "+
 			"from another master of this deployment; REPLICAOF discards its data.", present.port)
 	}
-	if len(ports) < 2 {
-		return ""
+	if hasOther {
+		return fmt.Sprintf("the master endpoint leads to %d. REPLICAOF %s %[1]d on another master discards its data and makes it a replica.", present.port, host)
 	}
-	text := fmt.Sprintf("there are %d masters (%s), and their data may differ.", len(ports), strings.Join(ports, ", "))
-	if port := r.succession.master; port != 0 {
-		text += fmt.Sprintf(" The master endpoint leads to %d. REPLICAOF %s %d on another master discards its data and makes it a replica.", port, host, port)
-	}
-	return text
+	return ""
 }

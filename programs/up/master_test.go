@@ -16,7 +16,7 @@ func awaitTwoMasters(t *testing.T, p *program, dir string, endpoint int) {
 	t.Helper()
 	until(t, "that the status warns of two masters", p, func() bool {
 		text, _ := run(t, "status", "--dir", dir)
-		return strings.Contains(text, "Warning: there are 2 masters") && strings.Contains(text, fmt.Sprintf("endpoint leads to %d.", endpoint))
+		return strings.Contains(text, "(split brain)") && strings.Contains(text, fmt.Sprintf("endpoint leads to %d.", endpoint))
 	})
 }
 
@@ -64,7 +64,7 @@ func TestEndpointWithoutASavedMaster(t *testing.T) {
 	awaitWritesAt(t, following(t, p, port), port+1)
 
 	wantReply(t, ask(t, port, "REPLICAOF", "NO", "ONE"), "OK")
-	p.await(fmt.Sprintf("%d was promoted to master", port))
+	p.await(fmt.Sprintf("%d has stopped replicating from %d", port, port+1))
 	p.stop()
 	p = started(t, args...)
 	awaitTwoMasters(t, p, dir, port+1)
@@ -84,7 +84,9 @@ func wantEndpoint(t *testing.T, p *program, dir string, port int) {
 func detach(t *testing.T, p *program, port int) {
 	t.Helper()
 	wantReply(t, ask(t, port, "REPLICAOF", "NO", "ONE"), "OK")
-	p.await(fmt.Sprintf("%d was promoted to master", port))
+	until(t, "for the event", p, func() bool {
+		return strings.Contains(p.output(), fmt.Sprint(port, " was promoted")) || strings.Contains(p.output(), fmt.Sprint(port, " has stopped replicating"))
+	})
 }
 
 // attach makes a node a replica, and waits until a poll has found that.

@@ -104,7 +104,7 @@ func TestOneAddressAvoidsADetachedReplica(t *testing.T) {
 		if have := ask(t, replica, "REPLICAOF", "NO", "ONE"); have != "OK" {
 			t.Fatal(have)
 		}
-		p.await(fmt.Sprintf("%d was promoted to master", replica))
+		p.await(fmt.Sprintf("%d has stopped replicating from %d", replica, port))
 	}
 	detach(port + 1)
 	detach(port + 2) // this takes another look

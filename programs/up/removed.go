@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"kvorum/admin/survey"
 	"kvorum/base/vfs"
-	"kvorum/client"
 	"kvorum/programs/dashboard"
 )
 
@@ -34,7 +34,7 @@ func (r *run) supervisor() dashboard.Supervisor {
 	s := dashboard.Supervisor{Remove: r.remove, HasEndpoint: r.proxy != nil}
 	for _, n := range r.nodes {
 		if n.hasData() {
-			s.Servers = append(s.Servers, client.Address(host, n.port))
+			s.Servers = append(s.Servers, n.address())
 		}
 	}
 	if r.proxy != nil && r.d.Kind == replication {
@@ -58,21 +58,25 @@ func (r *run) remove(addresses []string, step func() error) error {
 		defer r.removal.Unlock()
 	}
 	for _, n := range r.nodes {
-		if !slices.Contains(addresses, client.Address(host, n.port)) {
+		if !slices.Contains(addresses, n.address()) {
 			continue
 		}
 		if err := n.markRemoved(); err != nil {
 			return err
 		}
 	}
-	return step()
+	if err := step(); err != nil {
+		return err
+	}
+	r.survey.Forget(addresses...)
+	return nil
 }
 
 // followRemovals marks the replicas of removed nodes, and unmarks the nodes that replicate from the master, as also after a failed removal.
 func (r *run) followRemovals(master *node) {
 	for _, n := range r.nodes {
 		switch source := r.sourceOf(n); {
-		case source == master && n.seen.trouble == "":
+		case source == master && n.seen.linked:
 			n.unmarkRemoved()
 		case source != master && n != master && source.isRemoved() && !n.isRemoved():
 			if err := n.markRemoved(); err != nil {
@@ -88,12 +92,11 @@ func (r *run) staysIncomplete() bool {
 	return r.d.Kind != replication && slices.ContainsFunc(r.nodes, (*node).isRemoved) && !slices.ContainsFunc(r.nodes, isStarting)
 }
 
-// forgetRemovals unmarks the nodes of a healthy deployment. Not so with kvorum up replication, where a removed node is healthy, too.
-func (r *run) forgetRemovals() {
-	if r.d.Kind == replication {
-		return
-	}
+// forgetRemovals unmarks the removed nodes that the others list again. With kvorum up replication, followRemovals does that.
+func (r *run) forgetRemovals(found *survey.Overview) {
 	for _, n := range r.nodes {
-		n.unmarkRemoved()
+		if r.d.Kind != replication && found.Node(n.address()) != nil {
+			n.unmarkRemoved()
+		}
 	}
 }

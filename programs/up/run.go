@@ -1,7 +1,6 @@
 package up
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -16,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"kvorum/client/topology"
+	"kvorum/admin/survey"
 	"kvorum/process/child"
 )
 
@@ -36,10 +35,12 @@ type run struct {
 	locks   *locks // kept until the program ends: a file that nobody refers to is closed, and unlocked
 	starter child.Starter
 	signals chan os.Signal
-	watch   watcher
 	proxy   *masterProxy // nil unless there is an address that follows the master
 	page    *page        // nil unless the dashboard runs
 	plain   bool         // the nodes have the plain ports that plainOffset gives them
+
+	survey         *survey.Survey // nil until the start is over
+	printedUntilMs int64          // the survey's events up to this time have been printed
 
 	failed     []*node // all nodes, if the start has failed
 	unshared   unshared
@@ -186,150 +187,9 @@ func (r *run) addProxy(n *node) error {
 	return nil
 }
 
-// awaitHealthy waits until all nodes are healthy, and says so. It starts proxy, which may be nil, as soon as all servers answer. It returns
-// false if a signal came before.
-func (r *run) awaitHealthy(proxy *node) (bool, error) {
-	began := time.Now()
-	next, troubleAt := began.Add(waitLimit), began
-	roles := r.savedRoles()
-	for {
-		r.probeAll()
-		r.keepRolesAtStart(roles)
-		trouble, err := r.startTrouble()
-		if err != nil {
-			return false, err
-		}
-		if proxy != nil && !slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.trouble == unresponsive }) {
-			if err := r.addProxy(proxy); err != nil {
-				return false, err
-			}
-			proxy = nil
-			continue
-		}
-		if trouble != "" {
-			troubleAt = time.Now()
-		}
-		// A group that is just forming takes writes a moment before it could fail over.
-		forming := r.d.Sync && time.Since(troubleAt) < waitLimit && slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.warning != "" })
-		// After an operator's changes the nodes may never settle, so this wait has an end, too.
-		forming = forming || trouble == "" && time.Since(troubleAt) < waitLimit && !r.settled()
-		if trouble == "" && !forming {
-			r.forgetRemovals()
-			r.sayStarted(time.Since(began), "")
-			return true, nil
-		}
-		if trouble != "" && time.Since(began) > waitLimit && r.staysIncomplete() {
-			r.sayStarted(time.Since(began), trouble)
-			return true, nil
-		}
-		if trouble != "" && time.Now().After(next) {
-			r.event("still waiting: %s%s", trouble, r.passwordHint())
-			next = time.Now().Add(waitLimit)
-		}
-		select {
-		case <-r.signals:
-			return false, nil
-		case <-time.After(pollInterval):
-		}
-	}
-}
-
-// settled reports whether the servers and Sentinels have settled, as far as this program can ask them.
-func (r *run) settled() bool {
-	if r.d.Kind == single || slices.ContainsFunc(r.nodes, (*node).isLocked) {
-		return true
-	}
-	d := topology.Deployment{MasterName: masterName}
-	for _, n := range r.nodes {
-		p := topology.Process{Name: strconv.Itoa(n.port), Do: n.ask}
-		switch {
-		case n.role == isWitness:
-			d.Witnesses = append(d.Witnesses, p)
-		case n.role == isSentinel:
-			d.Sentinels = append(d.Sentinels, p)
-		case n.hasData() && !(r.d.Kind == replication && n.isRemoved()): // a removed replica is a master of its own
-			d.Servers = append(d.Servers, p)
-		}
-	}
-	return topology.Settled(d) == nil
-}
-
-// startTrouble returns the first reason why the deployment is not healthy yet, or an error if it never will be.
-func (r *run) startTrouble() (trouble string, err error) {
-	unchecked := slices.ContainsFunc(r.nodes, (*node).isLocked)
-	for _, n := range r.nodes {
-		if err := n.checkProtected(); err != nil {
-			return "", err
-		}
-		switch {
-		case n.ended():
-			return "", fmt.Errorf("node %d %s. The last lines of its log file, %s:\n\n%s", n.port, n.how(), filepath.Join(n.dir, logFile), n.logTail())
-		case n.seen.tooFew != 0:
-			return "", fmt.Errorf("node %d: %w", n.port, r.d.tooFewReplicas(n.seen.tooFew))
-		case unchecked && (n.isLocked() || !silent(&n.seen)): // it answers, and the others may never get healthy without credentials
-		case n.role == isProxy && refusesLogin(n.seen.trouble):
-			return "", fmt.Errorf("the proxy cannot authenticate to the servers: set redis_auth in %s to their password", filepath.Join(n.dir, proxyFile))
-		case trouble != "":
-		case n.seen.trouble != "":
-			trouble = fmt.Sprintf("%d %s", n.port, n.seen.trouble)
-		}
-	}
-	if trouble == "" && !unchecked {
-		trouble = r.sentinelTrouble()
-	}
-	return trouble, nil
-}
-
-// sayStarted reports that the start is over, and what the masters warn of. trouble is "" unless the deployment stays incomplete.
-func (r *run) sayStarted(took time.Duration, trouble string) {
-	word := "Healthy"
-	trouble = cmp.Or(trouble, r.lastingTrouble())
-	if slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.readOnly }) {
-		word = "Running, but not accepting writes,"
-	}
-	if trouble != "" || slices.ContainsFunc(r.nodes, (*node).isLocked) {
-		word = "Running"
-	}
-	r.say("%s after %.1f s.", word, took.Seconds())
-	pids := make([]string, len(r.nodes))
-	for i, n := range r.nodes {
-		pids[i] = fmt.Sprintf("%d=%d", n.port, n.cmd.Process.Pid)
-	}
-	r.say("Process IDs by port: %s", strings.Join(pids, " "))
-	if trouble != "" {
-		r.say("Warning: %s", trouble)
-	}
-	for _, n := range r.nodes {
-		if trouble != "" && n.isRemoved() {
-			r.say("Warning: %d was removed in the dashboard, where you can add it again.", n.port)
-		}
-		if n.isLocked() {
-			r.say("Warning: %d %s", n.port, locked)
-		}
-		if n.seen.warning != "" {
-			r.say("Warning: %d %s", n.port, n.seen.warning)
-		}
-	}
-}
-
-// probeAll asks all nodes how they are.
-func (r *run) probeAll() {
-	states := topology.AskAll(r.nodes, func(n *node) state {
-		if n.ended() {
-			n.health.close()
-			return state{trouble: notRunning}
-		}
-		n.learnPassword()
-		return n.probe(r.d)
-	})
-	for i, n := range r.nodes {
-		n.seen = states[i]
-	}
-}
-
 // follow reports what happens until a signal comes, or until all servers were shut down.
 func (r *run) follow() {
-	r.watch.begin(r)
+	roles := r.presentRoles()
 	t := time.NewTicker(watchEvery)
 	defer t.Stop()
 	for {
@@ -342,6 +202,8 @@ func (r *run) follow() {
 			r.event("all nodes were shut down")
 			return
 		}
+		overview, _ := r.survey.Overview() // before the poll, so that this program has acted on the events when it prints them
+		before := r.states()
 		r.removal.Lock()
 		r.probeAll()
 		r.followMaster()
@@ -349,7 +211,9 @@ func (r *run) follow() {
 		r.followPassword()
 		r.renewProxy()
 		r.renewPage()
-		r.watch.compare(r)
+		r.rememberRoles(before)
+		r.keepRoles(roles)
+		r.printEvents(overview)
 	}
 }
 

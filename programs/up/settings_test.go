@@ -223,7 +223,7 @@ func TestSentinelRestartsFromItsFile(t *testing.T) {
 	}
 	until(t, "that the Sentinel is healthy again", p, func() bool {
 		_, since, _ := strings.Cut(p.output(), fmt.Sprintf("%d restarted", sentinel))
-		return strings.Contains(since, "all nodes are healthy again")
+		return strings.Contains(since, "All nodes are healthy again")
 	})
 	p.stop()
 	started(t, append(args, "")...)

@@ -24,7 +24,7 @@ func TestServerThatCannotSaveIsNotKilledSilently(t *testing.T) {
 	ask(t, port, "BGSAVE")
 	until(t, "for a status that is not healthy", p, func() bool {
 		text, status := run(t, "status", "--dir", dir)
-		return status == 1 && strings.Contains(text, "cannot save its data")
+		return status == 1 && strings.Contains(text, "cannot write to its disk")
 	})
 
 	if err := p.cmd.Process.Signal(os.Interrupt); err != nil {
@@ -56,6 +56,6 @@ func TestTwoMastersAreNotHealthy(t *testing.T) {
 	ask(t, port+1, "REPLICAOF", "NO", "ONE")
 	until(t, "for a status that is not healthy", p, func() bool {
 		text, status := run(t, "status", "--dir", dir)
-		return status == 1 && strings.Contains(text, fmt.Sprintf("accept writes as masters: %d, %d", port, port+1))
+		return status == 1 && strings.Contains(text, fmt.Sprintf("(split brain): 127.0.0.1:%d, 127.0.0.1:%d", port, port+1))
 	})
 }

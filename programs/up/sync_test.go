@@ -63,9 +63,9 @@ func TestGroupThatLosesReplicas(t *testing.T) {
 	port, dir := reserve(t, 3), t.TempDir()
 	p := start(t, "replication", "--sync", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off")
 	p.await("Ctrl-C stops")
-	for i, says := range []string{"cannot fail over: ", "cannot commit writes: "} {
+	for i, says := range []string{"fails, its group cannot elect a new one", "cannot satisfy min-sync-replicas"} {
 		shutDown(t, port+1+i)
-		p.await(fmt.Sprintf("  %d %s", port, says))
+		p.await(fmt.Sprintf(" %d %s", port, says))
 		wait.For(t, "the status says "+says, func() bool {
 			text, status := run(t, "status", "--dir", dir)
 			return status == 1 && strings.Contains(text, says)
@@ -73,11 +73,11 @@ func TestGroupThatLosesReplicas(t *testing.T) {
 	}
 }
 
-// The first write after Healthy is taken, also if the setting is a directive and the group has only two members.
+// The first write after the start is taken, also if the setting is a directive and the group has only two members.
 func TestFirstWriteMeetsMinSyncReplicas(t *testing.T) {
 	port, dir := reserve(t, 2), t.TempDir()
 	args := []string{"replication", "--replicas", "1", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
-	start(t, append(append(args, longSyncTimeout...), "--min-sync-replicas", "1")...).await("Healthy after")
+	start(t, append(append(args, longSyncTimeout...), "--min-sync-replicas", "1")...).await("Process IDs")
 	if reply := ask(t, port, "SET", "a", "1"); reply != "OK" {
 		t.Errorf("the first write gets %q", reply)
 	}
@@ -91,7 +91,7 @@ func TestMasterWithoutEnoughReplicasIsNotHealthy(t *testing.T) {
 	const never = "it would never accept a write: lower the setting, or use up replication --replicas 2"
 	wantRun(t, 1, never, append(args, "--", "--min-sync-replicas", "1")...)
 
-	text := wantRun(t, 0, "rejects writes: min-replicas-to-write is 1", append(args, "--", "--min-replicas-to-write", "1")...)
+	text := wantRun(t, 0, "rejects writes: too few replicas", append(args, "--", "--min-replicas-to-write", "1")...)
 	if strings.Contains(text, "Healthy after") {
 		t.Error(text)
 	}

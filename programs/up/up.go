@@ -2,7 +2,6 @@ package up
 
 import (
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"flag"
 	"fmt"
@@ -199,6 +198,7 @@ func (r *request) up(out io.Writer) (err error) {
 	}
 	run.unshared = unshared{} // the directives are in force
 	run.findMaster()
+	defer run.startWatching()()
 	defer run.openProxy()()
 	run.say("\n%s", run.ways())
 	run.openPage(r.page)
@@ -267,67 +267,6 @@ func (r *request) status(out io.Writer) (int, error) {
 		return 1, nil
 	}
 	return result, nil
-}
-
-// showNodes prints a line for each node, and returns whether all are healthy.
-func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool {
-	healthy := true
-	var warnings []string
-	all := run{d: d, succession: succession{master: savedMaster(dir)}}
-	for _, s := range d.nodes() {
-		n := node{spec: s, dir: filepath.Join(dir, s.name()), health: healthConn{trust: trust, password: passwordOf(filepath.Join(dir, s.name()))}}
-		seen := n.probe(d)
-		n.health.close()
-		n.seen = seen
-		all.nodes = append(all.nodes, &n)
-		what := "master"
-		switch {
-		case silent(&seen):
-			what = ""
-		case s.role == isProxy:
-			what = "proxy"
-		case s.role == isWitness:
-			what = "witness"
-		case s.role == isSentinel:
-			what = fmt.Sprintf("Sentinel, master is %d", seen.master)
-		case seen.master == s.port:
-			what = "candidate"
-		case seen.master != 0:
-			what = fmt.Sprintf("replica of %d", seen.master)
-		}
-		if own := seen.cluster.Myself(); own != nil && seen.master == 0 {
-			what += fmt.Sprintf(", %d slots", own.Slots.Len())
-		}
-		line := fmt.Sprintf("  %-6d %-32s", s.port, what)
-		if seen.refused {
-			seen.trouble = howEnded(filepath.Join(dir, s.name()))
-		}
-		if s.hasData() && !silent(&seen) && !seen.refused {
-			line += fmt.Sprintf(" %9d keys  %8s", seen.keys, seen.memory)
-		}
-		if seen.trouble != "" {
-			line += "  " + seen.trouble
-			healthy = false
-		}
-		if process := processOf(filepath.Join(dir, s.name())); process != "" && !seen.refused {
-			line = fmt.Sprintf("%-67s  %s", line, process)
-		}
-		fmt.Fprintln(out, strings.TrimRight(line, " "))
-		if seen.warning != "" {
-			warnings = append(warnings, fmt.Sprintf("  Warning: %d %s", s.port, seen.warning))
-		}
-	}
-	if trouble := all.jointTrouble(); trouble != "" {
-		warnings = append(warnings, "  Not healthy: "+trouble)
-		healthy = false
-	}
-	if warning := all.mastersWarning(); warning != "" {
-		warnings = append(warnings, "  Warning: "+warning)
-	}
-	for _, line := range warnings {
-		fmt.Fprintln(out, line)
-	}
-	return healthy
 }
 
 // What status and down say if they find nothing.

@@ -192,8 +192,8 @@ func ask(t *testing.T, port int, words ...string) string {
 	return string(v.Str)
 }
 
-// awaitStatus waits until kvorum up status finds all nodes healthy and prints a text. It gives a node half a second for a TLS handshake
-// or a reply, so on a busy machine it truthfully reports a node that is not responding.
+// awaitStatus waits until kvorum up status finds all nodes healthy and prints a text. On a busy machine it may truthfully report a node
+// that is not responding.
 func awaitStatus(t *testing.T, dir, want string) {
 	t.Helper()
 	text, status := "", 0
@@ -254,9 +254,9 @@ func TestClusterSurvives(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.await(fmt.Sprintf("%d was promoted to master, replacing %d", port+4, port+1))
-	p.await(fmt.Sprintf("%d now serves 5461 slots, previously on %d: 5461-10921", port+4, port+1))
+	p.await("The outage has ended")
 	p.await(fmt.Sprintf("%d is now a replica of %d", port+1, port+4))
-	p.await("all nodes are healthy again")
+	p.await("All nodes are healthy again")
 	awaitStatus(t, dir, fmt.Sprintf("replica of %d", port+4))
 	p.stop()
 	if nodesRun(t, dir) {

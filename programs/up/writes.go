@@ -2,10 +2,10 @@ package up
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
-	"kvorum/base/nodeinfo"
 	"kvorum/client"
 )
 
@@ -41,46 +41,23 @@ func (d *deployment) tooFewReplicas(needed int) error {
 		needed, count(d.Replicas, "replica"), kind, 2*needed)
 }
 
-// checkGroup adds what the INFO of a server says about min-sync-replicas.
-func (s *state) checkGroup(d *deployment, f *nodeinfo.Status) {
-	isMaster := f.IsMaster()
-	s.broken = f.Group.Broken()
-	switch {
-	case s.broken && isMaster:
-		s.trouble = "cannot commit writes: " + f.Group.Reason
-		// Servers from outside the deployment may be members, too.
-		if needed := f.Group.Needed; needed > d.Replicas && f.Group.Size <= needed {
-			s.tooFew = needed
-		}
-	case s.broken:
-		s.trouble = "does not count for min-sync-replicas: " + f.Group.Reason
+// checkGroup returns an error if a node is a master whose group will never have enough replicas.
+func (d *deployment) checkGroup(n *node) error {
+	g := &n.seen.group // servers from outside the deployment may be members, too
+	if n.servesAsMaster() && g.Broken() && g.Needed > d.Replicas && g.Size <= g.Needed {
+		return fmt.Errorf("node %d: %w", n.port, d.tooFewReplicas(g.Needed))
 	}
-	switch {
-	case !isMaster || f.Group.Warning == "": // the master speaks for its group
-	case f.Group.NoFailover:
-		s.warning = "cannot fail over: " + f.Group.Warning
-	default:
-		s.warning = "reports: " + f.Group.Warning
-	}
+	return nil
 }
 
-// checkGoodReplicas adds whether a master has the replicas that min-replicas-to-write wants.
-func (n *node) checkGoodReplicas(d *deployment, f *nodeinfo.Status, s *state) {
-	if !f.IsMaster() || f.GoodReplicas == nil {
-		return
-	}
-	value, known, _ := client.AskSetting(n.ask, "min-replicas-to-write")
-	if !known {
-		return // CONFIG may be disabled
-	}
-	needed, _ := strconv.Atoi(value) // always a number
-	good := *f.GoodReplicas
-	text := fmt.Sprintf("rejects writes: min-replicas-to-write is %d, and it has %s in sync", needed, count(good, "replica"))
-	switch {
-	case good >= needed:
-	case needed > d.Replicas:
-		s.warning, s.readOnly = text, true
-	case s.trouble == "":
-		s.trouble = text
-	}
+// isReadOnly reports whether min-replicas-to-write of a master wants more replicas than the deployment has.
+func (r *run) isReadOnly() bool {
+	return slices.ContainsFunc(r.nodes, func(n *node) bool {
+		if !n.servesAsMaster() {
+			return false
+		}
+		value, _, _ := client.AskSetting(n.ask, "min-replicas-to-write") // CONFIG may be disabled
+		needed, _ := strconv.Atoi(value)
+		return needed > r.d.Replicas
+	})
 }

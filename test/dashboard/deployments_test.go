@@ -65,7 +65,7 @@ func TestMasterWithReplicas(t *testing.T) {
 	p.act(act.Request{Action: "failover", Group: master.address(), To: second.address()})
 	wait.For(t, "the other replica follows the new master", func() bool { return first.follows(second) })
 	second.want("kept", "GET", "a")
-	p.awaitProblem("no replica can be promoted")
+	p.awaitProblem(second.address() + " has replaced it")
 	p.act(act.Request{Action: "remove", Node: master.address()})
 	now := p.awaitWell(group(second.address(), first.address()))
 	if want := second.address() + " was promoted to master"; !slices.ContainsFunc(now.Events, func(e survey.Event) bool { return strings.HasPrefix(e.Says.Error(), want) }) {

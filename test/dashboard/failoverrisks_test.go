@@ -64,10 +64,18 @@ func TestSentinelFailoverNamesLostWritesAndKeys(t *testing.T) {
 	stale.awaitOnlineAt(master)
 	p := startPage(t, "--connect", master.startSentinel(true).address())
 	failover := act.Request{Action: "failover", Group: masterName}
-	p.awaitRisk(failover, "risk.sentinel.writes", master.address())
+	var plan shownPlan
+	wait.For(t, "there is a plan", func() bool { return p.try("plan", failover, &plan).Key == "" })
+	if risks := keysOf(plan.Risks); strings.Contains(risks, "writes") || strings.Contains(risks, "risk.keys") {
+		t.Errorf("a kvorum Sentinel loses nothing, and the plan has the risks %s", risks)
+	}
 	stale.breakLink()
 	master.want("OK", "SET", "b", "1")
 	p.awaitRisk(failover, "risk.keys", master.address(), "2", stale.address(), "1")
+
+	other := startServer(t, here, true)
+	other.startReplica().awaitOnlineAt(other)
+	startPage(t, "--connect", other.startSentinel(false).address()).awaitRisk(failover, "risk.sentinel.writes", other.address())
 }
 
 func TestSentinelUserOfTheManualMaySwapRoles(t *testing.T) {

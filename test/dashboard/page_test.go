@@ -237,7 +237,9 @@ func group(master string, replicas ...string) string {
 func (p *page) awaitWell(lines ...string) *survey.Overview {
 	p.t.Helper()
 	want := strings.Join(slices.Sorted(slices.Values(lines)), "\n")
-	return p.await("all is well with\n"+want, func(now *survey.Overview) bool { return len(now.Problems) == 0 && layout(now) == want })
+	return p.await("all is well with\n"+want, func(now *survey.Overview) bool {
+		return len(now.Problems) == 0 && !now.Changing && layout(now) == want
+	})
 }
 
 // awaitProblem waits until the first problem has some words in English.

@@ -16,6 +16,7 @@
 //	parity_test.go     the same programs (applications_test.go) with and without min-sync-replicas
 //	oneserver_test.go  what programs (observers_test.go) see through a proxy, and its checker (observations_test.go)
 //	uncommitted_test.go   histories of reads at a master whose last writes are lost
+//	diagnosis_test.go  the problems, events and outages of admin/survey, compared with what has happened
 //	operator_test.go, layout_test.go, ledger_test.go   helpers of the remaining tests
 //	lab.go, host.go, service.go, disk.go, network/   the fixture
 //

@@ -16,7 +16,8 @@ export function verdict() {
   const p = live.picture;
   if (live.lost) return ['bad', p ? { key: 'verdict.lost', args: [clock(p.at)] } : { key: 'error.network' }];
   if (!p?.ready) return ['note', { key: 'verdict.looking' }];
-  return p.problems.length ? [p.problems[0].level, p.problems[0].says] : ['good', { key: 'verdict.well' }];
+  if (p.problems.length) return [p.problems[0].level, p.problems[0].says];
+  return p.changing ? ['note', { key: 'verdict.changing' }] : ['good', { key: 'verdict.well' }];
 }
 
 const advice = (problem) => [

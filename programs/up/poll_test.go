@@ -15,7 +15,7 @@ func TestAnotherServerOnTheNodesPortIsNotTheNode(t *testing.T) {
 	stranger := netip.MustParseAddrPort(kvorumtest.Server(t).Addr())
 	n := node{spec: spec{port: int(stranger.Port())}, dir: t.TempDir(), cmd: &exec.Cmd{Process: &os.Process{Pid: os.Getpid() + 1}}}
 	defer n.health.close()
-	if seen := n.probe(&deployment{}); seen.trouble != notRunning {
+	if seen := n.probe(); seen.trouble != notRunning {
 		t.Errorf("the node %q", seen.trouble)
 	}
 }
