@@ -18,24 +18,25 @@ type Reader struct {
 	ExactExpiry bool
 	// ExchangeBytes is about how many bytes of replies are asked for at once. The server buffers them, and serves nobody else meanwhile.
 	ExchangeBytes int64
+	// Asking has ASKING precede each request, so that a cluster node serves the slots that it imports.
+	Asking bool
 
 	in       replies
 	requests []byte
 	walks    []walk
-	fit      int // steps that fit into ExchangeBytes, by the size of the newest replies
 
 	knowsFieldTTLs *bool // nil until the server was asked
+	withholdsSizes bool  // it has refused MEMORY USAGE
 }
 
 const (
 	defaultExchangeBytes = 128 << 10
-	firstFit             = 16
 	inlineSendBytes      = 16 << 10 // requests of this size fit into the buffer of any socket
 )
 
 // NewReader returns a Reader. Others may use the connection between its calls.
 func NewReader(conn *wire.Conn) *Reader {
-	return &Reader{ExchangeBytes: defaultExchangeBytes, in: replies{conn: conn}, fit: firstFit}
+	return &Reader{ExchangeBytes: defaultExchangeBytes, in: replies{conn: conn}}
 }
 
 // exchange sends the requests, and calls read for their replies.
@@ -62,7 +63,25 @@ func (r *Reader) exchange(read func()) error {
 }
 
 func (r *Reader) request(words ...string) {
+	if r.Asking {
+		r.requests = resp.AppendCommandStrings(r.requests, "ASKING")
+	}
 	r.requests = resp.AppendCommandStrings(r.requests, words...)
+}
+
+// passAsking must be called before each reply to a request.
+func (r *Reader) passAsking() {
+	if r.Asking {
+		r.mustAnswer()
+		r.in.text()
+	}
+}
+
+// mustAnswer fails if the next reply is an error.
+func (r *Reader) mustAnswer() {
+	if reply := r.in.refusal(); reply != nil {
+		r.in.err = wire.Replied(r.in.conn.Address, reply.Text)
+	}
 }
 
 // aboutChangedKey are in the errors for a key that has been deleted, or has got another type, since TYPE.
@@ -74,8 +93,10 @@ func (r *Reader) answered(s *State) bool {
 	switch {
 	case reply == nil:
 		return r.in.err == nil
-	case client.IsReply(reply, "MOVED ", "ASK "):
-		s.Elsewhere = true
+	case client.IsReply(reply, "MOVED "):
+		s.Redirect = Moved
+	case client.IsReply(reply, "ASK "):
+		s.Redirect = Ask
 	case slices.ContainsFunc(aboutChangedKey, func(part string) bool { return strings.Contains(reply.Text, part) }):
 		s.Changed = true
 	default:
@@ -88,9 +109,8 @@ func (r *Reader) answered(s *State) bool {
 func (r *Reader) Scan(cursor, pattern string, count int) (next string, keys []string, err error) {
 	r.request("SCAN", cursor, "COUNT", strconv.Itoa(count), "MATCH", pattern)
 	err = r.exchange(func() {
-		if reply := r.in.refusal(); reply != nil {
-			r.in.err = wire.Replied(r.in.conn.Address, reply.Text)
-		}
+		r.passAsking()
+		r.mustAnswer()
 		r.in.arrayOf(2)
 		next = string(r.in.text())
 		keys = make([]string, 0, count)
@@ -101,7 +121,7 @@ func (r *Reader) Scan(cursor, pattern string, count int) (next string, keys []st
 	return next, keys, err
 }
 
-// Types sets each state to one with nothing but the key's Type, or Elsewhere.
+// Types sets each state to one with nothing but the key's Type, or a Redirect.
 func (r *Reader) Types(keys []string, states []State) error {
 	clear(states)
 	return r.askTypes(keys, states)
@@ -116,7 +136,12 @@ func (r *Reader) askTypes(keys []string, states []State) error {
 	}
 	return r.exchange(func() {
 		for i := range states {
-			if s := &states[i]; !s.Exists() && r.answered(s) {
+			s := &states[i]
+			if s.Exists() {
+				continue
+			}
+			r.passAsking()
+			if r.answered(s) {
 				s.Type = typeName(r.in.text())
 			}
 		}
@@ -155,7 +180,7 @@ func (r *Reader) Read(keys []string, states []State) error {
 			continue
 		}
 		r.walks = append(r.walks, walk{key: keys[i], state: s, step: keyExpiry})
-		if w := beginWalk(keys[i], s); w.step != ended {
+		if w := r.beginWalk(keys[i], s); w.step != ended {
 			r.walks = append(r.walks, w)
 		}
 		if s.Type == "hash" {
@@ -172,7 +197,7 @@ func (r *Reader) Read(keys []string, states []State) error {
 	}
 	for i := range states {
 		if s := &states[i]; !s.Exists() { // it was guessed, or has been deleted since
-			*s = State{Elsewhere: s.Elsewhere}
+			*s = State{Redirect: s.Redirect}
 		}
 	}
 	return nil
@@ -181,22 +206,24 @@ func (r *Reader) Read(keys []string, states []State) error {
 // advance takes one step of the first walks, and returns all that are still open. Those that have begun stay in front: the sooner a value
 // is complete, the less likely it changes meanwhile.
 func (r *Reader) advance(walks []walk) (open []walk, err error) {
-	some := walks[:min(len(walks), r.fit)]
+	some := r.fitting(walks)
 	for i := range some {
 		r.ask(&some[i])
 	}
-	before, nowMs := r.in.bytes, time.Now().UnixMilli()
+	nowMs := time.Now().UnixMilli()
 	err = r.exchange(func() {
 		for i := range some {
-			if w := &some[i]; r.answered(w.state) {
+			r.passAsking()
+			switch w := &some[i]; {
+			case w.step == valueSize && w.first != stringPiece && r.refusesSize():
+				w.step = r.afterSize(w, assumedBytes)
+			case r.answered(w.state):
 				w.step = r.take(w, nowMs)
-			} else {
+			default:
 				w.step = ended
 			}
 		}
 	})
-	bytesEach := max((r.in.bytes-before)/int64(len(some)), 1)
-	r.fit = int(max(1, min(r.ExchangeBytes/bytesEach, 2*int64(max(len(some), r.fit/2)))))
 
 	first := len(some)
 	for i := len(some) - 1; i >= 0; i-- {

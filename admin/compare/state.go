@@ -12,8 +12,9 @@ type State struct {
 	Partial bool // no command reads all of the value
 	Opaque  bool // kvorum does not know the type, so nothing of the value was read
 
-	Changed   bool // the key was deleted or replaced while it was read
-	Elsewhere bool // the server has redirected to another node of its cluster
+	Changed  bool // the key was deleted or replaced while it was read
+	Redirect Redirect
+	Holders  string // the servers that have the key, if only one should. A Reader never sets it
 
 	value   digest
 	groups  digest // of a stream: their names and positions
@@ -21,14 +22,30 @@ type State struct {
 	fields  fieldTTLs
 }
 
+// Redirect says how a server has referred to another node of its cluster.
+type Redirect uint8
+
+// The redirects. The zero value is none.
+const (
+	Moved Redirect = iota + 1
+	Ask            // the server is migrating the slot, and does not have the key
+)
+
 // Exists reports whether the server has the key.
 func (s *State) Exists() bool { return s.Type != "" }
+
+// Same reports whether two complete states of one copy show no change.
+func (s *State) Same(other *State) bool {
+	a, b := *s, *other
+	a.Holders, b.Holders = "", ""
+	return s.Holders == other.Holders && States(&a, &b, 0) == Equal
+}
 
 // SameValue reports whether two complete states differ at most in the TTLs of the key and its fields.
 func (s *State) SameValue(other *State) bool {
 	a, b := *s, *other
 	a.Expiry, a.fields = b.Expiry, b.fields
-	return States(&a, &b, 0) == Equal
+	return a.Same(&b)
 }
 
 // Expiry is the time at which a key expires. The zero value is a key without a TTL.
@@ -69,6 +86,7 @@ const (
 	Equal       Verdict = iota
 	NearlyEqual         // the fields of a hash expire at different times, but on average within the slack
 	Unknown             // a key has changed or moved while it was read
+	Duplicate           // a state has Holders
 	OnlyFirst
 	OnlySecond
 	Types
@@ -82,8 +100,10 @@ const (
 // States compares two states of a key. Times of expiry may differ by slack.
 func States(a, b *State, slack time.Duration) Verdict {
 	switch {
-	case a.Changed || b.Changed || a.Elsewhere || b.Elsewhere:
+	case a.Changed || b.Changed || a.Redirect != 0 || b.Redirect != 0:
 		return Unknown
+	case a.Holders != "" || b.Holders != "":
+		return Duplicate
 	case a.Exists() && !b.Exists():
 		return OnlyFirst
 	case b.Exists() && !a.Exists():

@@ -18,13 +18,15 @@ import (
 //	stream               streamEntries* ─► streamLastID ─► streamGroups ─► streamPending* for each group
 //	other types          wholePart for each command of client.KeyType.Whole
 //
-// A second walk of one step reads the key's TTL.
+// Before these come valueSize, and for a large collection valueLength: see sizes.go. A second walk of one step reads the key's TTL.
 
 type step uint8
 
 const (
 	ended step = iota
 	keyExpiry
+	valueSize
+	valueLength
 	stringPiece
 	listPiece
 	zsetPiece
@@ -55,10 +57,15 @@ type walk struct {
 	size   int64    // bytes or elements to ask for next
 	cursor string   // of SSCAN and HSCAN, or the first stream ID to ask for
 	names  []string // the fields whose TTLs are to be read, or the groups whose pending entries are
+
+	first      step  // the first one that reads the value
+	bytes      int64 // of the value; 0 for a large collection once meanBytes is known
+	meanBytes  int64 // of an element of a large collection
+	pieceBytes int64 // expected of the next piece of a collection
 }
 
 // beginWalk returns the walk that reads a value of the state's type.
-func beginWalk(key string, s *State) walk {
+func (r *Reader) beginWalk(key string, s *State) walk {
 	w := walk{key: key, kind: s.Type, state: s, size: firstElements, cursor: "0"}
 	switch s.Type {
 	case "string":
@@ -80,6 +87,14 @@ func beginWalk(key string, s *State) walk {
 			w.step = wholePart
 		}
 	}
+	w.first = w.step
+	switch {
+	case w.first == ended: // nothing is read of an unknown type
+	case r.withholdsSizes && w.first != stringPiece:
+		w.bytes = assumedBytes
+	default:
+		w.step = valueSize
+	}
 	return w
 }
 
@@ -97,6 +112,15 @@ func (r *Reader) ask(w *walk) {
 		} else {
 			r.request("PTTL", w.key)
 		}
+	case valueSize:
+		if w.first == stringPiece {
+			r.request("STRLEN", w.key)
+		} else {
+			r.askMemoryUsage(w.key)
+		}
+	case valueLength:
+		t, _ := client.KeyTypeOf(w.kind)
+		r.request(t.LengthFor(w.key)...)
 	case stringPiece:
 		if w.at == 0 {
 			r.request("GETRANGE", w.key, "0", lastOfFirstString)
@@ -135,6 +159,10 @@ func (r *Reader) take(w *walk, sentMs int64) step {
 	case keyExpiry:
 		r.takeExpiry(w.state, sentMs)
 		return ended
+	case valueSize:
+		return r.afterSize(w, r.takeSize())
+	case valueLength:
+		return r.takeLength(w)
 	case stringPiece:
 		return r.takeString(w)
 	case listPiece:
@@ -163,7 +191,7 @@ func (r *Reader) take(w *walk, sentMs int64) step {
 	case wholePart:
 		return r.takeWholePart(w)
 	}
-	w.size = max(1, min(4*asked, elementsMax, asked*r.ExchangeBytes/max(r.in.bytes-before, 1)))
+	r.fitPiece(w, 4*asked, (r.in.bytes-before)/asked)
 	return next
 }
 

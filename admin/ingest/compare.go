@@ -175,8 +175,12 @@ func (p *part) compareIn(e *eyes, db int, keys []string) (differ []difference, e
 			return nil, err
 		}
 	}
-	for some := range e.src.portions(keys, scanKeys) {
-		some = slices.DeleteFunc(some, func(k string) bool { return !p.wants([]byte(k)) })
+	keys = slices.DeleteFunc(keys, func(k string) bool { return !p.wants([]byte(k)) })
+	portions, err := p.src.portions(e.src, db, keys, scanKeys)
+	if err != nil {
+		return nil, err
+	}
+	for some := range portions {
 		parts := map[*reader][]string{}
 		for _, k := range some {
 			to := e.to[p.ownerOf([]byte(k))]

@@ -185,7 +185,7 @@ func TestLargeValuesAreReadInPortions(t *testing.T) {
 		return ":-1\r\n"
 	}))
 	limit := dumpFirst
-	for some := range r.portions(make([]string, 128), scanKeys) {
+	for some := range r.portions(make([]string, 128), make([]int64, 128), scanKeys) {
 		if len(some) > limit {
 			t.Errorf("%d values of %d bytes are read at once", len(some), size)
 		}
@@ -193,6 +193,24 @@ func TestLargeValuesAreReadInPortions(t *testing.T) {
 			t.Fatal(err)
 		}
 		limit = dumpBytes / size
+	}
+}
+
+// A cache evicts keys to buffer replies, so already the first portion is small, also after many small values.
+func TestPortionsFollowTheSizesThatTheServerTells(t *testing.T) {
+	for reply, want := range map[string]int{":524288\r\n": dumpBytes >> 19, ":999999999\r\n": 1, "$-1\r\n": 128, "-NOPERM no\r\n": 128} {
+		r := dial(t, fake(t, func([]string) string { return reply }))
+		r.fit = scanKeys
+		keys := make([]string, 128)
+		sizes, err := r.sizes(keys)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for some := range r.portions(keys, sizes, scanKeys) {
+			if len(some) != want {
+				t.Errorf("%q: a portion has %d keys, want %d", reply, len(some), want)
+			}
+		}
 	}
 }
 

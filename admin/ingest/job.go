@@ -470,7 +470,11 @@ func (p *part) again(names []name) error { return eachDatabase(names, p.againIn)
 // againIn is again for keys of one database of the cluster.
 func (p *part) againIn(db int, keys []string) error {
 	keys = slices.DeleteFunc(keys, func(k string) bool { return !p.wants([]byte(k)) })
-	for some := range p.src.conn.portions(keys, batchKeys) {
+	portions, err := p.src.portions(p.src.conn, db, keys, batchKeys)
+	if err != nil {
+		return err
+	}
+	for some := range portions {
 		values, err := p.src.dump(p.src.conn, db, some)
 		if err != nil {
 			return err

@@ -56,7 +56,7 @@ type reader struct {
 	requests []byte // memory of the newest requests
 	piece    []byte // memory for replies, of which the first bytes are used
 	comparer rdb.Comparer
-	values   *compare.Reader // nil until contents needs it
+	values   *compare.Reader // nil until valueReader makes it
 }
 
 func (s *Server) dial() (*reader, error) {
@@ -140,7 +140,7 @@ type dumped struct {
 
 const (
 	bulkBytesMax = 1 << 32     // no string has so many bytes
-	dumpBytes    = 16 << 20    // about so many bytes of values are dumped at once
+	dumpBytes    = 2 << 20     // about so many bytes of values are dumped at once; a cache evicts keys to buffer them
 	dumpFirst    = 64          // keys that are dumped first, when the size of values is not known yet
 	expirySlack  = time.Second // by how much an expiry time may be off that was computed from the time that is left
 )
@@ -154,15 +154,20 @@ func (d *dumped) expiry() compare.Expiry {
 	return compare.Expiry{AtMs: max(d.expiresAt, 0), Exact: d.exact}
 }
 
-// portions divides keys into portions that can be dumped at once: at most limit keys, and fewer if values are large.
-func (r *reader) portions(keys []string, limit int) iter.Seq[[]string] {
+// portions divides keys into portions that can be dumped at once: at most limit keys, and fewer if values are large. Where a server
+// does not tell sizes, only the earlier values show that.
+func (r *reader) portions(keys []string, sizes []int64, limit int) iter.Seq[[]string] {
 	return func(yield func([]string) bool) {
 		for len(keys) > 0 {
-			n := min(len(keys), limit, r.fit)
+			n, bytes := 1, sizes[0]
+			for n < min(len(keys), limit, r.fit) && bytes+sizes[n] <= dumpBytes {
+				bytes += sizes[n]
+				n++
+			}
 			if !yield(keys[:n:n]) {
 				return
 			}
-			keys = keys[n:]
+			keys, sizes = keys[n:], sizes[n:]
 		}
 	}
 }
@@ -364,10 +369,21 @@ func (r *reader) scanAll(take func(db int, keys []string) error) error {
 func (r *reader) contents(keys []string) ([]compare.State, error) {
 	r.busy.Lock()
 	defer r.busy.Unlock()
+	states := make([]compare.State, len(keys))
+	return states, r.valueReader().Read(keys, states)
+}
+
+// sizes returns about how many bytes the values of some keys have; 0 where that is not known.
+func (r *reader) sizes(keys []string) ([]int64, error) {
+	r.busy.Lock()
+	defer r.busy.Unlock()
+	return r.valueReader().Sizes(keys)
+}
+
+func (r *reader) valueReader() *compare.Reader {
 	if r.values == nil {
 		r.values = compare.NewReader(r.Conn)
 		r.values.ExchangeBytes = dumpBytes
 	}
-	states := make([]compare.State, len(keys))
-	return states, r.values.Read(keys, states)
+	return r.values
 }

@@ -3,6 +3,7 @@ package ingest
 import (
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"slices"
 	"strconv"
@@ -302,6 +303,24 @@ func (src *source) snapshot() (io.Reader, error) {
 	s, err := src.link.Sync(replica.Request{Observer: true, Diskless: true})
 	src.start, src.offset = s.Offset, s.Offset
 	return s.RDB, err
+}
+
+// portions divides keys for dump.
+func (src *source) portions(r *reader, into int, keys []string, limit int) (iter.Seq[[]string], error) {
+	all := make([]int64, len(keys))
+	for _, db := range src.feeding(into) {
+		if err := r.use(db); err != nil {
+			return nil, err
+		}
+		sizes, err := r.sizes(keys)
+		if err != nil {
+			return nil, err
+		}
+		for i, size := range sizes {
+			all[i] += size
+		}
+	}
+	return r.portions(keys, all, limit), nil
 }
 
 // dump reads keys from all databases that are copied into a database of the cluster. A key must not be in several of them.

@@ -36,11 +36,19 @@ func (l *link) dropsPending() bool {
 	return false
 }
 
+// clockSkew returns by how much the clocks of the two servers differ, or 0 if that is not known.
+func (l *link) clockSkew() time.Duration {
+	if l.statuses[0].TimeUs == 0 || l.statuses[1].TimeUs == 0 {
+		return 0
+	}
+	return (time.Duration(l.statuses[0].TimeUs-l.statuses[1].TimeUs) * time.Microsecond).Abs()
+}
+
 // examineLink asks the servers how they are related now.
 func (w *worker) examineLink() error {
 	w.link = link{replicated: w.ofReplica}
 	for _, cs := range w.conns {
-		if err := cs.refresh(); err != nil || cs.layout.owners != nil {
+		if err := cs.refresh(); err != nil || !cs.layout.isSingle() {
 			return err
 		}
 	}
@@ -66,14 +74,17 @@ func (w *worker) examineLink() error {
 	return nil
 }
 
-// wasResynced reports whether the scanned server has taken data that do not continue those at the beginning of the scan, as a new
-// replica does in its first sync. A server that has failed after the comparison does not spoil it.
+// wasResynced reports whether a server has taken data that do not continue those at the beginning, as a new replica does in its first sync.
 func (w *worker) wasResynced() bool {
-	if !w.beganAt.Known() || w.examineLink() != nil {
+	if w.examineLink() != nil {
 		return false
 	}
-	now := &w.link.statuses[w.from]
-	return now.IsReplica() && !now.Position.Continues(w.beganAt.ID)
+	for i, now := range w.link.statuses {
+		if w.beganAt[i].Known() && now.IsReplica() && !now.Position.Continues(w.beganAt[i].ID) {
+			return true
+		}
+	}
+	return false
 }
 
 // outOfSync returns why two servers are not on one working replication stream, or "".

@@ -51,56 +51,43 @@ func (r *run) pace(keys int) time.Duration {
 // errEnough ends a comparison that has DifferencesMax differences.
 var errEnough = errors.New("enough differences")
 
-// errResynced says that a side has got other data since its scan began, so the scan has missed keys.
-var errResynced = errors.New("a full resync replaced the data of a server during each attempt to compare them")
+// These errors say that a side has got other data since its scan began, so the scan has missed keys.
+var (
+	errResynced = errors.New("a full resync replaced the data of a server during each attempt to compare them")
+	errSwapped  = errors.New("SWAPDB ran during each attempt to compare the databases")
+)
 
-// compare compares the keys of some slots, and the libraries. It returns the slots that have left a side before they were scanned.
-func (c *comparison) compare(slots slot.Set) (left slot.Set) {
+// scope is the keys that a comparison is about.
+type scope struct {
+	slots    slot.Set
+	imported bool // the sides are servers of a shard that does not own these slots, but imports them key by key
+}
+
+// remainder is what a comparison leaves to others.
+type remainder struct {
+	left slot.Set  // slots that have left a side before all their keys were compared
+	open openSlots // slots of a certain server whose other keys are at the targets of their migrations
+}
+
+// compare compares the keys of a scope, and the libraries.
+func (c *comparison) compare(s scope) remainder {
 	for pass := 1; ; pass++ {
 		earlier := c.snapshot()
-		left, err := c.compareOnce(slots)
-		if errors.Is(err, errResynced) && pass < passesMax {
+		w := c.newWorker(s)
+		err := w.work()
+		w.close()
+		if (errors.Is(err, errResynced) || errors.Is(err, errSwapped)) && pass < passesMax {
 			c.restore(earlier)
 			c.Progress.Total.Add(c.sides[0].keys() + c.sides[1].keys())
 			continue
 		}
 		if err == nil {
-			return left
+			return w.remainder
 		}
 		if !errors.Is(err, errEnough) {
 			c.result.Err = err
+			w.reportUndecided()
 		}
-		return slot.Set{}
+		return remainder{}
 	}
-}
-
-// compareOnce scans both sides at the same time.
-func (c *comparison) compareOnce(slots slot.Set) (left slot.Set, err error) {
-	ctx, stop := context.WithCancelCause(c.ctx)
-	defer stop(nil)
-
-	var workers [2]*worker
-	var lefts [2]slot.Set
-	var running sync.WaitGroup
-	for from := range workers {
-		workers[from] = c.newWorker(ctx, from)
-		defer workers[from].close()
-		running.Go(func() {
-			var err error
-			if lefts[from], err = workers[from].work(slots); err != nil {
-				stop(err)
-			}
-		})
-	}
-	running.Wait()
-	if err := context.Cause(ctx); err != nil {
-		return left, err
-	}
-
-	// Only now: each worker relies on the other's scan, which may have ended long before its own.
-	if workers[0].wasResynced() || workers[1].wasResynced() {
-		return left, errResynced
-	}
-	lefts[0].AddAll(&lefts[1])
-	return lefts[0], nil
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"kvorum/admin/compare"
@@ -68,20 +67,45 @@ func (c *conn) use(db int) (has bool, err error) {
 	return err == nil, err
 }
 
-// servedSlots returns the slots of the node's shard.
-func (c *conn) servedSlots() (slots slot.Set, err error) {
+// slotView is what a cluster node says about the slots of its shard.
+type slotView struct {
+	owned     slot.Set
+	imported  slot.Set // key by key. Not every replica is told which, so there it has all slots
+	migrating openSlots
+}
+
+// openSlots are slots that are being migrated key by key, by the ID of their target.
+type openSlots map[string]*slot.Set
+
+func (o openSlots) add(target string, slots *slot.Set) {
+	if o[target] == nil {
+		o[target] = new(slot.Set)
+	}
+	o[target].AddAll(slots)
+}
+
+func (c *conn) slotView() (v slotView, err error) {
 	table, err := topology.AskNodes(c.Do)
 	if err != nil {
-		return slots, err
+		return v, err
 	}
 	node := table.Myself()
 	if node != nil && node.IsReplica() {
-		node = table.ByID(node.MasterID)
+		node, v.imported = table.ByID(node.MasterID), allSlots()
 	}
 	if node == nil {
-		return slots, transient{fmt.Errorf("%s does not know its master", c.Address)}
+		return v, transient{fmt.Errorf("%s does not know its master", c.Address)}
 	}
-	return node.Slots, nil
+	v.owned, v.migrating = node.Slots, openSlots{}
+	for _, open := range node.Importing {
+		v.imported.Add(open.Slot)
+	}
+	for _, open := range node.Migrating {
+		var one slot.Set
+		one.Add(open.Slot)
+		v.migrating.add(open.Peer, &one)
+	}
+	return v, nil
 }
 
 // conns are one worker's connections to the servers of a side.
@@ -90,6 +114,7 @@ type conns struct {
 	comparison *comparison
 	layout     *layout
 	open       map[string]*conn
+	imported   bool // see scope
 }
 
 func (cs *conns) close() {
@@ -134,7 +159,7 @@ func (cs *conns) prepare(c *conn) error {
 		return err
 	}
 	c.runID, c.ExactExpiry = status.RunID, cs.comparison.exactExpiry && status.RedisVersion.AtLeast(7, 0)
-	if status.Clustered && cs.server != "" { // a master of a deployment that has become a replica is to redirect
+	if status.Clustered && cs.server() != "" { // a master of a deployment that has become a replica is to redirect
 		if _, err := c.Do("READONLY"); err != nil {
 			return err
 		}
@@ -173,87 +198,6 @@ func (cs *conns) scale() int {
 		scale = max(scale, c.scale)
 	}
 	return scale
-}
-
-// reading is Read or Types of a compare.Reader.
-type reading func(r *compare.Reader, keys []string, states []compare.State) error
-
-// read applies a reading to keys of one database, each at its server.
-func (cs *conns) read(how reading, db int, keys []string, states []compare.State) error {
-	if err := cs.refresh(); err != nil {
-		return err
-	}
-	if db == Libraries {
-		return cs.readLibraries(keys, states)
-	}
-	if cs.layout.owners == nil {
-		c, err := cs.to(cs.layout.servers[0])
-		if err != nil {
-			return err
-		}
-		return c.read(how, db, keys, states)
-	}
-
-	type share struct {
-		conn   *conn
-		keys   []string
-		states []compare.State
-		places []int
-	}
-	shares := make([]share, len(cs.layout.servers))
-	for i, key := range keys {
-		owner := cs.layout.owners[slot.Of([]byte(key))]
-		s := &shares[owner]
-		if s.conn == nil {
-			var err error
-			s.conn, err = cs.to(cs.layout.servers[owner])
-			if err != nil {
-				return err
-			}
-		}
-		s.keys, s.states, s.places = append(s.keys, key), append(s.states, states[i]), append(s.places, i)
-	}
-	var tasks []func() error
-	for _, s := range shares {
-		if s.conn == nil {
-			continue
-		}
-		tasks = append(tasks, func() error {
-			err := s.conn.read(how, db, s.keys, s.states)
-			for i, place := range s.places {
-				states[place] = s.states[i]
-			}
-			return err
-		})
-	}
-	return together(tasks...)
-}
-
-func (c *conn) read(how reading, db int, keys []string, states []compare.State) error {
-	if has, err := c.use(db); !has {
-		clear(states)
-		return err
-	}
-	return how(c.Reader, keys, states)
-}
-
-// together runs tasks at the same time, and returns the error of the first one that has any.
-func together(tasks ...func() error) error {
-	errs := make([]error, len(tasks))
-	var others sync.WaitGroup
-	for i := 1; i < len(tasks); i++ {
-		others.Go(func() { errs[i] = tasks[i]() })
-	}
-	if len(tasks) > 0 {
-		errs[0] = tasks[0]()
-	}
-	others.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // libraries returns the function libraries of each server.

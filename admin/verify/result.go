@@ -25,7 +25,20 @@ type Progress struct{ Done, Total atomic.Int64 }
 // DifferencesMax is the number of differences at which a comparison stops.
 const DifferencesMax = 10_000
 
-const busyNamesMax = 3 // of Result.SomeBusy
+// Some counts keys, and names the first ones.
+type Some struct {
+	Count int64
+	Names []Name
+}
+
+// Add counts more keys.
+func (s *Some) Add(more Some) {
+	const namesMax = 3
+	s.Count += more.Count
+	s.Names = append(slices.Clip(s.Names), more.Names[:min(len(more.Names), namesMax-len(s.Names))]...)
+}
+
+func one(n Name) Some { return Some{1, []Name{n}} }
 
 // TTLSlack is by how much times of expiry may differ. Whoever sends a TTL as a duration shifts it by the time on the way.
 const TTLSlack = 2 * time.Second
@@ -53,17 +66,17 @@ type Result struct {
 
 	Tally
 	Differences []Difference // sorted by name; at most DifferencesMax
-	Busy        int64        // keys that were not compared, because they kept changing or moving
-	SomeBusy    []Name       // the first of them
+	Busy        Some         // keys that were not compared, because they kept changing
+	Undecided   Some         // keys that seemed to differ when Err ended the comparison
 	Err         error        // why the comparison is incomplete
 
-	SlotsLeft       int      // slots that moved during each attempt to scan them
 	LibrariesDenied error    // why the function libraries were not compared
 	Touched         []string // servers that cannot be read without updating their LRU or LFU data
 }
 
 // Tally counts the keys that were found equal. SCAN may return a key twice.
 type Tally struct {
+	Scanned      int64 // on both sides, whether equal or not
 	Equal        int64
 	Partial      map[string]int64 // those of Equal whose values could not be read completely, by their types
 	NearTTLs     int64            // those of Equal whose fields expire at slightly different times: see compare.NearlyEqual
@@ -79,6 +92,7 @@ func (t *Tally) addPartial(kind string, keys int64) {
 }
 
 func (t *Tally) add(other Tally) {
+	t.Scanned += other.Scanned
 	t.Equal += other.Equal
 	t.NearTTLs += other.NearTTLs
 	t.LaterTTLs += other.LaterTTLs

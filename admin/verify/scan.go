@@ -19,9 +19,9 @@ const (
 // errReplaced says that a cursor of SCAN has become useless.
 var errReplaced = errors.New("a server was restarted or replaced during each attempt to scan it")
 
-// scanSlots scans the servers that have some slots, and returns the slots that have left them meanwhile.
-func (w *worker) scanSlots(todo slot.Set) (left slot.Set, err error) {
-	cs := w.conns[w.from]
+// scanSlots scans a member of a side, or the masters of a cluster. It returns the slots that have left them meanwhile.
+func (w *worker) scanSlots(member int) (left slot.Set, err error) {
+	cs, todo := w.conns[w.from], w.slots
 	for pass := 1; ; pass++ {
 		if err := w.retry(cs.refresh); err != nil {
 			return todo, err
@@ -29,10 +29,10 @@ func (w *worker) scanSlots(todo slot.Set) (left slot.Set, err error) {
 		replaced := false
 		for l, i := cs.layout, 0; i < len(l.servers); i++ {
 			wanted := intersect(todo, l.slots[i])
-			if wanted.Len() == 0 {
+			if wanted.Len() == 0 || l.owners == nil && i != member {
 				continue
 			}
-			scanned, err := (&scan{worker: w, address: l.servers[i]}).run(wanted)
+			scanned, err := w.scanServer(l.servers[i], wanted)
 			if errors.Is(err, errReplaced) && pass < passesMax {
 				replaced = true
 			} else if err != nil {
@@ -41,7 +41,7 @@ func (w *worker) scanSlots(todo slot.Set) (left slot.Set, err error) {
 			todo = subtract(todo, scanned)
 		}
 		// Slots that have left a certain server are for another comparison.
-		if todo.Len() == 0 || pass == passesMax || cs.server != "" && !replaced {
+		if todo.Len() == 0 || pass == passesMax || cs.server() != "" && !replaced {
 			return todo, nil
 		}
 		w.expectChange()
@@ -52,6 +52,35 @@ func (w *worker) scanSlots(todo slot.Set) (left slot.Set, err error) {
 	}
 }
 
+// scanServer scans a server, and then the targets of its open slots. Keys move only that way, so none escapes both scans. It returns the
+// slots that are complete.
+func (w *worker) scanServer(address string, wanted slot.Set) (scanned slot.Set, err error) {
+	cs := w.conns[w.from]
+	s := &scan{worker: w, address: address, imports: w.imported}
+	if scanned, err = s.run(wanted); err != nil {
+		return scanned, err
+	}
+	for id, slots := range s.migrating {
+		open := intersect(scanned, *slots)
+		if open.Len() == 0 {
+			continue
+		}
+		if cs.server() != "" {
+			w.open.add(id, &open)
+			continue
+		}
+		scanned = subtract(scanned, open)
+		if target := cs.layout.addressOf(id); target != "" {
+			arrived, err := (&scan{worker: w, address: target, imports: true}).run(open)
+			if err != nil && !errors.Is(err, errReplaced) {
+				return scanned, err
+			}
+			scanned.AddAll(&arrived)
+		}
+	}
+	return scanned, nil
+}
+
 // scan is one pass over all databases of a server.
 type scan struct {
 	*worker
@@ -59,7 +88,10 @@ type scan struct {
 	runID   string   // of the process whose cursors are used
 	slots   slot.Set // whose keys are wanted
 	all     bool     // slots has them all
+	imports bool     // the server need not own them, if it imports them
 	tally   Tally
+
+	migrating openSlots // at the end
 }
 
 // connect returns the connection to the scanned process.
@@ -68,7 +100,7 @@ func (s *scan) connect() (*conn, error) {
 	if err := cs.refresh(); err != nil {
 		return nil, err
 	}
-	if !slices.Contains(cs.layout.servers, s.address) {
+	if !s.imports && !slices.Contains(cs.layout.servers, s.address) { // an importing master may have no slot yet
 		return nil, errReplaced
 	}
 	c, err := cs.to(s.address)
@@ -98,11 +130,16 @@ func (s *scan) inspect() (status nodeinfo.Status, err error) {
 		if !status.Clustered {
 			return nil
 		}
-		served, err := c.servedSlots()
-		if err == nil {
-			s.slots = intersect(s.slots, served)
+		view, err := c.slotView()
+		if err != nil {
+			return err
 		}
-		return err
+		served := view.owned
+		if s.imports {
+			served.AddAll(&view.imported)
+		}
+		s.slots, s.migrating = intersect(s.slots, served), view.migrating
+		return nil
 	})
 	return status, err
 }
@@ -162,7 +199,7 @@ func (s *scan) database(db int) error {
 	}
 }
 
-// step examines the keys at a cursor. After an error nothing has been counted.
+// step examines the keys at a cursor. After an error none has been counted as equal.
 func (s *scan) step(db int, cursor string, count int) (next string, found int, err error) {
 	c, err := s.connect()
 	if err != nil {
@@ -179,5 +216,6 @@ func (s *scan) step(db int, cursor string, count int) (next string, found int, e
 	if !s.all {
 		keys = slices.DeleteFunc(keys, func(key string) bool { return !s.slots.Has(slot.Of([]byte(key))) })
 	}
+	s.tally.Scanned += int64(len(keys))
 	return next, found, s.examine(db, keys, &s.tally)
 }

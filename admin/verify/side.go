@@ -9,22 +9,53 @@ import (
 	"kvorum/client"
 )
 
-// side is one of two copies: a certain server, or whichever servers are the masters of a deployment.
+// side is one of two copies: the masters of a cluster, or one or more members, each of which can have any key.
 type side struct {
 	name   string
 	login  client.Dialer
 	survey *survey.Survey
 
-	server string // the address of the certain server, or ""
-	group  string // otherwise, outside of a cluster: the Sentinels' name of the master
+	members []member // none for the masters of a cluster
 }
 
-// layout says which server of a side has which keys. Without a cluster, one server has all slots.
+// member is a certain server, or whichever server Sentinels name as a master.
+type member struct {
+	address string
+	group   string // the Sentinels' name of the master, if there is no address
+}
+
+// server returns the address of a side that is one certain server, or "".
+func (s *side) server() string {
+	if len(s.members) == 1 {
+		return s.members[0].address
+	}
+	return ""
+}
+
+// layout says which server of a side has which keys.
 type layout struct {
 	overview *survey.Overview // from which it follows
-	servers  []string
-	slots    []slot.Set // by the index of the server
-	owners   []int16    // by slot: the index of the server; nil if there is only one
+	servers  []string         // without a cluster, by the index of the member
+	slots    []slot.Set       // by the index of the server
+	owners   []int16          // by slot: the index of the server; nil without a cluster
+}
+
+// isSingle reports whether one server outside of a cluster, or a certain node, has all keys.
+func (l *layout) isSingle() bool { return l.owners == nil && len(l.servers) == 1 }
+
+// addressOf returns the address of a cluster node, or "" if it is not known yet.
+func (l *layout) addressOf(id string) string {
+	if n := nodeWithID(l.overview, id); n != nil {
+		return n.Address
+	}
+	return ""
+}
+
+func nodeWithID(p *survey.Overview, id string) *survey.Node {
+	if at := slices.IndexFunc(p.Nodes, func(n *survey.Node) bool { return n.ID == id }); at >= 0 {
+		return p.Nodes[at]
+	}
+	return nil
 }
 
 func allSlots() (all slot.Set) {
@@ -60,23 +91,26 @@ func subtract(a, b slot.Set) slot.Set {
 // locate returns the present layout, which may be the known one.
 func (s *side) locate(known *layout) (*layout, error) {
 	p, _ := s.survey.Overview()
-	if known != nil && (known.overview == p || s.server != "") {
+	if known != nil && (known.overview == p || s.server() != "") {
 		return known, nil
 	}
-	l := &layout{overview: p, servers: []string{s.server}, slots: []slot.Set{allSlots()}}
-	if s.server != "" {
-		return l, nil
-	}
-	if !p.Cluster {
-		g := p.Group(s.group)
-		if g == nil {
-			return nil, transient{fmt.Errorf("the Sentinels of %s do not name the master %s", s.name, s.group)}
+	l := &layout{overview: p}
+	for _, m := range s.members {
+		address := m.address
+		if address == "" {
+			g := p.Group(m.group)
+			if g == nil {
+				return nil, transient{fmt.Errorf("the Sentinels of %s do not name the master %s", s.name, m.group)}
+			}
+			address = g.Master
 		}
-		l.servers[0] = g.Master
+		l.servers, l.slots = append(l.servers, address), append(l.slots, allSlots())
+	}
+	if len(s.members) > 0 {
 		return l, nil
 	}
 
-	l.servers, l.slots, l.owners = nil, nil, slices.Repeat([]int16{-1}, slot.Count)
+	l.owners = slices.Repeat([]int16{-1}, slot.Count)
 	for i, g := range p.Holders() {
 		slots := slotsOf(p.Node(g.Master))
 		l.servers, l.slots = append(l.servers, g.Master), append(l.slots, slots)
@@ -90,14 +124,22 @@ func (s *side) locate(known *layout) (*layout, error) {
 	return l, nil
 }
 
-// keys returns about how many keys the side has.
-func (s *side) keys() (sum int64) {
+// nodes returns the servers that have the side's keys now.
+func (s *side) nodes() (nodes []*survey.Node) {
 	if l, err := s.locate(nil); err == nil {
 		for _, address := range l.servers {
 			if n := l.overview.Resolve(address); n != nil {
-				sum += n.Keys
+				nodes = append(nodes, n)
 			}
 		}
+	}
+	return nodes
+}
+
+// keys returns about how many keys the side has.
+func (s *side) keys() (sum int64) {
+	for _, n := range s.nodes() {
+		sum += n.Keys
 	}
 	return sum
 }

@@ -6,14 +6,17 @@ import (
 	"time"
 
 	"kvorum/admin/compare"
+	"kvorum/base/slot"
 )
 
 // A suspect is read from both sides again and again, until
 //
 //	it is equal                                                          ─► equal
 //	both sides were unchanged for readingsMin readings and the hold time ─► a difference
+//	the same side has lacked it for as many readings, and as long        ─► a difference
 //	its values have outlasted outlastedMin catch-ups of the replica      ─► a difference
 //	it still changes after the hold time and changesMin changes          ─► busy: not compared
+//	a server keeps redirecting it                                        ─► its slot is left to another attempt
 //
 // One reading proves nothing, nor do two: a lock that is taken and released all the time can look the same at each of them. That both
 // sides show the same opposite states of such a key in all of readingsMin readings has a chance of less than one in a billion.
@@ -28,21 +31,57 @@ const (
 	// different moments. Others have Options.RetryTime.
 	linkedHold = 2 * time.Second
 
-	suspectsMax = 5000 // of a worker; with so many, its scan waits
+	suspectsMax = 5000 // with so many, the scan waits
 )
 
 type suspect struct {
 	Name
-	foundAt    time.Time
-	states     [2]compare.State // at the first of the readings without a change
-	stillSince time.Time
-	readings   int // since then
-	changes    int
-	outlasted  int // catch-ups
+	foundAt   time.Time
+	counts    bool             // in the Tally, if it is equal. Libraries do not, nor keys of the second side, which the scan of the first one counts
+	states    [2]compare.State // at the first of the readings without a change
+	still     streak           // of these readings
+	changes   int
+	outlasted int // catch-ups
+
+	missing    streak // of readings in which the same side has lacked the key
+	missingOn  compare.Verdict
+	redirected streak
+}
+
+// streak is readings in a row that have something in common.
+type streak struct {
+	since    time.Time
+	readings int
+}
+
+func (s *streak) note(goesOn bool, now time.Time) {
+	switch {
+	case !goesOn:
+		*s = streak{}
+	case s.readings == 0:
+		*s = streak{now, 1}
+	default:
+		s.readings++
+	}
+}
+
+func (s *streak) hasLasted(hold time.Duration, now time.Time) bool {
+	return s.readings >= readingsMin && now.Sub(s.since) >= hold
 }
 
 func (w *worker) suspect(name Name) {
-	w.suspects = append(w.suspects, suspect{Name: name, foundAt: time.Now()})
+	w.suspects = append(w.suspects, suspect{Name: name, foundAt: time.Now(), counts: w.scanning && w.from == 0})
+}
+
+// reportUndecided accounts for the suspects of a comparison that has failed.
+func (w *worker) reportUndecided() {
+	w.update(func(r *Result) {
+		for _, s := range w.suspects {
+			if s.DB != Libraries {
+				r.Undecided.Add(one(s.Name))
+			}
+		}
+	})
 }
 
 func (w *worker) holdTime() time.Duration {
@@ -85,6 +124,7 @@ func (w *worker) awaitAndReread() error {
 			return w.readBoth(rest[0].DB, keys)
 		})
 		if err != nil {
+			w.suspects = append(open, rest...)
 			return err
 		}
 		if open, err = w.decide(rest[:len(keys)], open); err != nil {
@@ -105,35 +145,37 @@ func (w *worker) awaitAndReread() error {
 // decide takes the newest reading of some suspects, and appends those to open that need another one.
 func (w *worker) decide(suspects, open []suspect) ([]suspect, error) {
 	var tally Tally
-	var busy []Name
+	var busy Some
 	defer w.update(func(r *Result) {
 		r.add(tally)
-		r.Busy += int64(len(busy))
-		r.SomeBusy = append(r.SomeBusy, busy[:min(len(busy), busyNamesMax-len(r.SomeBusy))]...)
+		r.Busy.Add(busy)
 	})
-	now := time.Now()
+	now, hold := time.Now(), w.holdTime()
 	for i, s := range suspects {
 		states := [2]compare.State{w.states[0][i], w.states[1][i]}
 		counted := &tally
-		if s.DB == Libraries || w.from == 1 { // no key, or one that is new or that the other worker counts
+		if !s.counts {
 			counted = new(Tally)
 		}
 		verdict := w.compareAndCount(&states[0], &states[1], counted)
 		if verdict == compare.Equal {
 			continue
 		}
-		if states[0].Elsewhere || states[1].Elsewhere {
+
+		s.note(&states, verdict, now, &w.link)
+		if s.redirected.readings > 0 {
 			w.expectChange()
 		}
-
-		s.note(&states, verdict, now, w.link.replicated)
+		mayStayMissing := s.missing.readings > 1
 		switch {
-		case s.outlasted >= outlastedMin, s.readings >= readingsMin && now.Sub(s.stillSince) >= w.holdTime():
+		case s.outlasted >= outlastedMin, s.still.hasLasted(hold, now), s.missing.hasLasted(hold, now):
 			if !w.differs(Difference{s.Name, verdict, states[0], states[1]}) {
 				return nil, errEnough
 			}
-		case s.readings == 1 && s.changes > changesMin && now.Sub(s.foundAt) > w.holdTime():
-			busy = append(busy, s.Name)
+		case s.redirected.hasLasted(w.redirectTime(), now):
+			w.left.Add(slot.Of([]byte(s.Key)))
+		case s.still.readings == 1 && s.changes > changesMin && now.Sub(s.foundAt) > hold && !mayStayMissing && s.redirected.readings == 0:
+			busy.Add(one(s.Name))
 		default:
 			open = append(open, s)
 		}
@@ -141,34 +183,48 @@ func (w *worker) decide(suspects, open []suspect) ([]suspect, error) {
 	return open, nil
 }
 
-// note takes a reading in which the sides were not equal. caughtUp says that a catch-up has come between the last reading and this one.
-func (s *suspect) note(states *[2]compare.State, verdict compare.Verdict, now time.Time, caughtUp bool) {
-	unchanged := s.readings > 0 && s.states[0].SameValue(&states[0]) && s.states[1].SameValue(&states[1])
-	outlasted := caughtUp && unchanged && differsInValue(states, verdict, now)
+// redirectTime returns for how long a key may be redirected. A cluster's side follows a slot once the survey has seen it move.
+func (w *worker) redirectTime() time.Duration {
+	if w.ofReplica {
+		return linkedHold
+	}
+	return outageMax
+}
+
+// note takes a reading in which the sides were not equal. If they replicate each other, a catch-up has come since the last one.
+func (s *suspect) note(states *[2]compare.State, verdict compare.Verdict, now time.Time, l *link) {
+	s.redirected.note(states[0].Redirect != 0 || states[1].Redirect != 0, now)
+	if verdict != s.missingOn {
+		s.missing, s.missingOn = streak{}, verdict
+	}
+	s.missing.note(isMissing(states, verdict, now.Add(TTLSlack+l.clockSkew())), now)
+
+	unchanged := s.still.readings > 0 && s.states[0].SameValue(&states[0]) && s.states[1].SameValue(&states[1])
+	outlasted := l.replicated && unchanged && differsInValue(states, verdict, now)
 	if outlasted {
 		s.outlasted++
 	}
-	if s.readings == 0 || verdict == compare.Unknown || !isStill(&s.states[0], &states[0]) || !isStill(&s.states[1], &states[1]) {
-		s.states, s.stillSince, s.readings = *states, now, 0
+	if s.still.readings == 0 || verdict == compare.Unknown || !s.states[0].Same(&states[0]) || !s.states[1].Same(&states[1]) {
+		s.states, s.still = *states, streak{}
 		if !outlasted {
 			s.changes++
 		}
 	}
-	s.readings++
+	s.still.note(true, now)
+}
+
+// isMissing reports whether one side lacks a key that does not expire until some time. Where the clocks differ, a key with a shorter TTL
+// can be missing on the same side at each reading.
+func isMissing(states *[2]compare.State, verdict compare.Verdict, until time.Time) bool {
+	atMs := max(states[0].Expiry.AtMs, states[1].Expiry.AtMs)
+	return (verdict == compare.OnlyFirst || verdict == compare.OnlySecond) && (atMs == 0 || atMs > until.UnixMilli())
 }
 
 // clockSkewMax is by how much the clocks of two servers may differ before kvorum status reports a problem.
 const clockSkewMax = time.Minute
 
-// differsInValue reports whether two states differ in more than TTLs. Where the clocks differ, a key with a short TTL can be missing on the
-// same side at each reading.
+// differsInValue reports whether two states differ in more than TTLs.
 func differsInValue(states *[2]compare.State, verdict compare.Verdict, now time.Time) bool {
-	if verdict == compare.OnlyFirst || verdict == compare.OnlySecond {
-		atMs := max(states[0].Expiry.AtMs, states[1].Expiry.AtMs)
-		return atMs == 0 || atMs > now.Add(clockSkewMax).UnixMilli()
-	}
-	return verdict == compare.Types || verdict == compare.Values || verdict == compare.Groups || verdict == compare.Pending
+	return isMissing(states, verdict, now.Add(clockSkewMax)) ||
+		verdict == compare.Types || verdict == compare.Values || verdict == compare.Groups || verdict == compare.Pending
 }
-
-// isStill reports whether two readings of one server are the same.
-func isStill(before, now *compare.State) bool { return compare.States(before, now, 0) == compare.Equal }

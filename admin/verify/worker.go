@@ -7,29 +7,31 @@ import (
 
 	"kvorum/admin/compare"
 	"kvorum/base/lineage"
-	"kvorum/base/slot"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 )
 
-// worker scans one side of a comparison, and settles the suspects that it finds. It belongs to one goroutine.
+// worker makes one attempt at a comparison. It belongs to one goroutine.
 type worker struct {
 	*comparison
-	ctx   context.Context
-	from  int // index of the side that is scanned
+	scope
+	remainder
+	from  int // index of the side that is being scanned
 	conns [2]*conns
 
 	link     link
-	beganAt  lineage.Position // of the scanned server before the scan; unknown for a side with several servers
+	beganAt  [2]lineage.Position // of the servers before the scans; unknown if a side has several
+	swaps    map[string]int64    // calls of SWAPDB before the scans, by run ID
 	scanning bool
 	suspects []suspect
 	states   [2][]compare.State // of the newest reading
 	nextRead time.Time          // of the suspects
 }
 
-func (c *comparison) newWorker(ctx context.Context, from int) *worker {
-	w := &worker{comparison: c, ctx: ctx, from: from}
-	for i, s := range c.sides {
-		w.conns[i] = &conns{side: s, comparison: c, open: map[string]*conn{}}
+func (c *comparison) newWorker(s scope) *worker {
+	w := &worker{comparison: c, scope: s, remainder: remainder{open: openSlots{}}}
+	for i, side := range c.sides {
+		w.conns[i] = &conns{side: side, comparison: c, open: map[string]*conn{}, imported: s.imported}
 	}
 	return w
 }
@@ -40,24 +42,83 @@ func (w *worker) close() {
 	}
 }
 
-// work returns the slots that it could not scan.
-func (w *worker) work(slots slot.Set) (left slot.Set, err error) {
-	if err := w.retry(w.examineLink); err != nil {
-		return slots, err
-	}
-	w.beganAt = w.link.statuses[w.from].Position
-	if w.from == 0 && w.Match == "" {
-		if err := w.retry(w.compareLibraries); err != nil {
-			return slots, err
-		}
+// work scans the second side for keys that the first one lacks, and only then the first side, whose keys it compares. In the other order,
+// a key that reaches the first side in between would be seen by neither scan.
+func (w *worker) work() error {
+	if err := w.retry(w.begin); err != nil {
+		return err
 	}
 	w.scanning = true
-	left, err = w.scanSlots(slots)
-	w.scanning = false
-	for err == nil && len(w.suspects) > 0 {
-		err = w.awaitAndReread()
+	for _, w.from = range []int{1, 0} {
+		for member := range max(len(w.sides[w.from].members), 1) {
+			left, err := w.scanSlots(member)
+			if err != nil {
+				return err
+			}
+			w.left.AddAll(&left)
+		}
 	}
-	return left, err
+	w.scanning = false
+	for len(w.suspects) > 0 {
+		if err := w.awaitAndReread(); err != nil {
+			return err
+		}
+	}
+	return w.checkSameData()
+}
+
+// begin notes what checkSameData needs, and looks at the libraries.
+func (w *worker) begin() (err error) {
+	if err := w.examineLink(); err != nil {
+		return err
+	}
+	w.beganAt = [2]lineage.Position{w.link.statuses[0].Position, w.link.statuses[1].Position}
+	if w.swaps, err = w.countSwaps(); err != nil {
+		return err
+	}
+	if w.Match != "" {
+		return nil
+	}
+	return w.compareLibraries()
+}
+
+// checkSameData returns an error if the scans may have missed keys, because data have been exchanged behind their cursors. A server that
+// has failed after the comparison does not spoil it.
+func (w *worker) checkSameData() error {
+	if w.wasResynced() {
+		return errResynced
+	}
+	swaps, _ := w.countSwaps()
+	for runID, calls := range swaps {
+		if calls != w.swaps[runID] {
+			return errSwapped
+		}
+	}
+	return nil
+}
+
+// countSwaps returns how often each server that answers has executed SWAPDB, by its run ID.
+func (w *worker) countSwaps() (calls map[string]int64, failure error) {
+	calls = map[string]int64{}
+	for _, cs := range w.conns {
+		if err := cs.refresh(); err != nil {
+			failure = err
+			continue
+		}
+		for _, address := range cs.layout.servers {
+			var status nodeinfo.Status
+			c, err := cs.to(address)
+			if err == nil {
+				status, err = client.AskStatus(c.Do, "commandstats")
+			}
+			if err != nil {
+				failure = err
+				continue
+			}
+			calls[c.runID] = status.Calls["swapdb"]
+		}
+	}
+	return calls, failure
 }
 
 const (
@@ -69,6 +130,9 @@ const (
 func (w *worker) retry(step func() error) error {
 	var failedAt time.Time
 	for {
+		if err := context.Cause(w.ctx); err != nil {
+			return err
+		}
 		err := step()
 		if err == nil || !isTransient(err) {
 			return err
@@ -129,7 +193,7 @@ func (w *worker) examine(db int, keys []string, tally *Tally) error {
 	if err := w.conns[0].read((*compare.Reader).Types, db, keys, w.states[0]); err != nil {
 		return err
 	}
-	if w.from == 1 { // the other worker compares the keys that the first side has
+	if w.from == 1 { // the next scan compares the keys that the first side has
 		for i, key := range keys {
 			if !w.states[0][i].Exists() {
 				w.suspect(Name{db, key})
@@ -137,7 +201,9 @@ func (w *worker) examine(db int, keys []string, tally *Tally) error {
 		}
 		return nil
 	}
-	copy(w.states[1], w.states[0])
+	for i := range keys {
+		w.states[1][i].Type = w.states[0][i].Type
+	}
 	if err := w.readBoth(db, keys); err != nil {
 		return err
 	}

@@ -53,11 +53,11 @@ func optionGroups() []usage.Group[commandLine] {
 			}),
 		}},
 		{Title: "Another deployment", Rows: []usage.Setting[commandLine]{
-			row("--against", "ADDRESS", "a server, a cluster node or a Sentinel: HOST:PORT, or redis[s]://USER:PASSWORD@HOST:PORT",
+			row("--against", "ADDRESS", "a server, a cluster node or a Sentinel: HOST:PORT, or redis[s]://USER:PASSWORD@HOST:PORT. Repeat it for the union of unrelated masters",
 				func(c *commandLine, v string) error { return c.against.Add(v) }),
 			row("--against-connection", "FILE", "a connection file with its addresses, credentials and TLS options",
 				func(c *commandLine, v string) error { c.file = v; return nil }),
-			row("--against-master-name", "NAME", "the master that is meant, if its Sentinels monitor several",
+			row("--against-master-name", "NAME", "the master that is meant, if its Sentinels monitor several (all of them)",
 				func(c *commandLine, v string) error { c.masterName = v; return nil }),
 			row("--retry-time", "SECONDS", "for how long a key must differ if neither side replicates the other (10)", func(c *commandLine, v string) (err error) {
 				c.retries = true
@@ -79,8 +79,8 @@ func Page() *usage.Page {
 			"Compares each master of a kvorum, Redis or Valkey deployment with its replicas, or with --against the deployment with another one. " +
 				"It only reads, and both sides keep serving. ADDRESS is HOST:PORT or a URI of any server, Sentinel or proxy; by default those of " +
 				"the connection file, or else 127.0.0.1:6379.",
-			"The exit status is 1 if a key differs, else 2 if a server could not be read or the command line is wrong, else 0. " +
-				"Keys that keep changing are counted as not compared, and do not change it.",
+			"The exit status is 1 if a key differs, else 2 if anything could not be compared or the command line is wrong, else 0. " +
+				"Keys that keep changing are counted as not compared, and do not change it. Ctrl-C prints the result so far.",
 		},
 		Examples: []usage.Example{
 			{Line: "kvorum verify 10.0.0.1:6379", Does: "Compare the masters of this deployment with their replicas"},

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,15 +21,26 @@ const (
 
 // report is the outcome of a run. Its text has the names of keys, and no values.
 type report struct {
-	verify.Shards
+	verify.Outcome
 	options    verify.Options
 	ofReplicas bool
 	out        strings.Builder
 }
 
 func differs(r verify.Result) bool { return len(r.Differences) > 0 }
-func hasBusy(r verify.Result) bool { return r.Busy > 0 }
+func hasBusy(r verify.Result) bool { return r.Busy.Count > 0 }
 func failed(r verify.Result) bool  { return r.Err != nil }
+
+// matchedNothing reports whether --match has found no key on any server, as after a typing error.
+func (r *report) matchedNothing() bool {
+	return r.options.Match != "" && !slices.ContainsFunc(r.Results, func(r verify.Result) bool { return r.Scanned > 0 || failed(r) })
+}
+
+// incomplete reports whether anything was not compared, other than keys that kept changing.
+func (r *report) incomplete() bool {
+	lacks := func(r verify.Result) bool { return failed(r) || r.LibrariesDenied != nil }
+	return slices.ContainsFunc(r.Results, lacks) || r.SlotsLeft > 0 || len(r.Alone) > 0 || r.matchedNothing()
+}
 
 func (r *report) printf(format string, args ...any) { fmt.Fprintf(&r.out, format+"\n", args...) }
 
@@ -50,7 +62,7 @@ func (r *report) describe(result verify.Result) {
 	case r.ofReplicas:
 		title = "Master " + result.First + " and replica " + result.Second
 	}
-	summary := fmt.Sprintf("%d equal, %d different, %d not compared", result.Equal, len(result.Differences), result.Busy)
+	summary := fmt.Sprintf("%d equal, %d different, %d not compared", result.Equal, len(result.Differences), result.Busy.Count+result.Undecided.Count)
 	if failed(result) || len(result.Differences) == verify.DifferencesMax {
 		summary = "INCOMPLETE after " + summary
 	}
@@ -82,8 +94,18 @@ func nameOf(n verify.Name) string {
 	return fmt.Sprintf("db %d %s", n.DB, quoted)
 }
 
+func namesOf(keys verify.Some) string {
+	var names []string
+	for _, n := range keys.Names {
+		names = append(names, nameOf(n))
+	}
+	return strings.Join(names, ", ")
+}
+
 func explain(d verify.Difference, first, second string) string {
 	switch d.Verdict {
+	case compare.Duplicate:
+		return "exists on " + cmp.Or(d.First.Holders, d.Second.Holders)
 	case compare.OnlyFirst:
 		return "missing on " + second
 	case compare.OnlySecond:
@@ -114,19 +136,16 @@ func expiryText(e compare.Expiry) string {
 
 // addNotes says what was not compared, or only in part.
 func (r *report) addNotes() {
-	var busy, near, later, pending int64
+	var busy, undecided verify.Some
+	var near, later, pending int64
 	var touched []string
-	var someBusy []string
 	var denied error
 	partial := map[string]int64{}
 	for _, result := range r.Results {
-		busy, near, later, pending = busy+result.Busy, near+result.NearTTLs, later+result.LaterTTLs, pending+result.OtherPending
+		busy.Add(result.Busy)
+		undecided.Add(result.Undecided)
+		near, later, pending = near+result.NearTTLs, later+result.LaterTTLs, pending+result.OtherPending
 		touched = append(touched, result.Touched...)
-		if someBusy == nil {
-			for _, name := range result.SomeBusy {
-				someBusy = append(someBusy, nameOf(name))
-			}
-		}
 		for kind, keys := range result.Partial {
 			partial[kind] += keys
 		}
@@ -134,17 +153,23 @@ func (r *report) addNotes() {
 			denied = result.LibrariesDenied
 		}
 	}
-	if busy > 0 {
-		r.printf("Not compared: %d keys that kept changing or moving, such as %s.", busy, strings.Join(someBusy, ", "))
+	if busy.Count > 0 {
+		r.printf("Not compared: %d keys that kept changing, such as %s.", busy.Count, namesOf(busy))
+	}
+	if undecided.Count > 0 {
+		r.printf("Not compared: %d keys that seemed to differ and were still being read again, such as %s.", undecided.Count, namesOf(undecided))
+	}
+	if r.matchedNothing() {
+		r.printf("Not compared: no key matches %s.", quote.Append(nil, r.options.Match))
 	}
 	if r.SlotsLeft > 0 {
-		r.printf("Not compared: %d slots that kept moving. Repeat the command after the resharding.", r.SlotsLeft)
+		r.printf("Not compared: %d slots that kept moving, have no master, or are open. Repeat the command after the resharding, or after kvorum cluster fix.", r.SlotsLeft)
 	}
 	if len(r.Alone) > 0 {
 		r.printf("Not compared: masters without a replica: %s.", strings.Join(r.Alone, ", "))
 	}
 	if denied != nil {
-		r.printf("Not compared: function libraries. %s", oneLine(denied))
+		r.printf("Not compared: function libraries, which --match '*' leaves out. %s", oneLine(denied))
 	}
 	for _, kind := range slices.Sorted(maps.Keys(partial)) {
 		r.printf("Compared in part: %d keys of type %s, whose values cannot be read completely.", partial[kind], text.Line(kind))
@@ -169,16 +194,16 @@ To resync a replica, stop it, move its RDB file and its AOF directory out of its
 
 func (r *report) conclude() {
 	switch {
-	case !slices.ContainsFunc(r.Results, differs) && slices.ContainsFunc(r.Results, failed):
+	case !slices.ContainsFunc(r.Results, differs) && r.incomplete():
 		r.printf("No difference was found, but the comparison is incomplete.")
-	case !slices.ContainsFunc(r.Results, differs) && (r.SlotsLeft > 0 || len(r.Alone) > 0 || slices.ContainsFunc(r.Results, hasBusy)):
+	case !slices.ContainsFunc(r.Results, differs) && slices.ContainsFunc(r.Results, hasBusy):
 		r.printf("No difference was found, but not all keys were compared.")
 	case !slices.ContainsFunc(r.Results, differs):
 		r.printf("No difference was found.")
 	case r.Results[0].Replicated || r.ofReplicas:
 		r.printf("The copies differ, although the replica had caught up.\n%s", resyncAdvice)
 	default:
-		r.printf("The copies differ. Each of these keys was unchanged on both sides for %v.", r.options.RetryTime)
+		r.printf("The copies differ. Each of these keys was missing on one side, or unchanged on both, for %v.", r.options.RetryTime)
 		r.printf("If a tool copies them with a longer delay, raise --retry-time.")
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"kvorum/admin/bar"
 	"kvorum/admin/verify"
 	"kvorum/base/usage"
+	"kvorum/process"
 	"kvorum/programs/cmdline/edit"
 	"kvorum/programs/cmdline/link"
 )
@@ -25,6 +26,14 @@ const (
 
 // Main is the program kvorum verify. It returns the exit status.
 func Main(args []string, version string, out, errOut io.Writer) int {
+	ctx, stop := process.CatchInterrupt(context.Background())
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	return Run(ctx, args, version, out, errOut)
+}
+
+// Run is Main for a caller that handles signals itself. If ctx ends, it prints the result so far.
+func Run(ctx context.Context, args []string, version string, out, errOut io.Writer) int {
 	c, err := parse(args)
 	switch shown, _ := errors.AsType[usage.Shown](err); {
 	case shown == "--help":
@@ -36,7 +45,7 @@ func Main(args []string, version string, out, errOut io.Writer) int {
 	}
 	var r *report
 	if err == nil {
-		r, err = c.run(errOut)
+		r, err = c.run(ctx, errOut)
 	}
 	if err != nil {
 		fmt.Fprintf(errOut, "kvorum verify: %v\n", link.Redact(err))
@@ -49,27 +58,26 @@ func Main(args []string, version string, out, errOut io.Writer) int {
 	switch {
 	case slices.ContainsFunc(r.Results, differs):
 		return exitDifferent
-	case err != nil || slices.ContainsFunc(r.Results, failed):
+	case err != nil || r.incomplete():
 		return exitIncomplete
 	}
 	return 0
 }
 
-func (c *commandLine) run(errOut io.Writer) (r *report, err error) {
+func (c *commandLine) run(ctx context.Context, errOut io.Writer) (r *report, err error) {
 	c.options.Progress = new(verify.Progress)
 	if f, ok := errOut.(*os.File); ok && edit.IsTerminal(f) {
 		defer bar.Start(errOut, func(took time.Duration) string { return progressLine(c.options.Progress, took) }).End()
 	}
 	r = &report{options: c.options, ofReplicas: c.other == nil}
 	if r.ofReplicas {
-		r.Shards, err = verify.Replicas(context.Background(), c.own, c.options)
+		r.Outcome, err = verify.Replicas(ctx, c.own, c.options)
 		if err == nil && len(r.Results) == 0 {
 			err = fmt.Errorf("%s has no replica to compare with. --against names another server or deployment", c.own.Seeds[0])
 		}
 		return r, err
 	}
-	result, err := verify.Against(context.Background(), c.own, *c.other, c.options)
-	r.Results, r.SlotsLeft = []verify.Result{result}, result.SlotsLeft
+	r.Outcome, err = verify.Against(ctx, c.own, *c.other, c.options)
 	return r, err
 }
 

@@ -5,6 +5,7 @@ package lab
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -58,7 +59,7 @@ func (l *Lab) Tool(format string, args ...any) (output string, err error) {
 	case "shared":
 		exit = shared.Main(words[1:], server.Version, in, out, out)
 	case "verify":
-		exit = verify.Main(words[1:], server.Version, out, out)
+		exit = verify.Run(context.Background(), words[1:], server.Version, out, out)
 	default:
 		l.T.Fatalf("the lab has no tool %s", words[0])
 	}

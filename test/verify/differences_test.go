@@ -176,6 +176,7 @@ func TestKeyThatNeverHoldsStillIsNotCompared(t *testing.T) {
 	t.Parallel()
 	first, second := deploy.Spec{Ours: true}.Server(t), deploy.Spec{Ours: true}.Server(t)
 	send(t, first, "INCR counter")
+	send(t, second, "SET counter 0")
 	repeat(t, first, func() []string { return []string{"INCR counter"} })
 	run(t, address(first), "--against", address(second), "--retry-time", "3").want(0, "0 equal, 0 different, 1 not compared", `such as db 0 "counter"`, "not all keys were compared")
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -43,11 +44,17 @@ type outcome struct {
 // start starts kvorum verify, and returns a function that waits for it.
 func start(t *testing.T, args ...string) func() outcome {
 	t.Helper()
+	_, await := startProcess(t, args...)
+	return await
+}
+
+func startProcess(t *testing.T, args ...string) (*os.Process, func() outcome) {
+	t.Helper()
 	var out strings.Builder
 	cmd := exec.CommandContext(t.Context(), peer.Binary(t), append([]string{"verify"}, args...)...)
 	cmd.Stdout, cmd.Stderr = &out, &out
 	must(t, cmd.Start())
-	return func() outcome {
+	return cmd.Process, func() outcome {
 		t.Helper()
 		if err := cmd.Wait(); err != nil && !errors.As(err, new(*exec.ExitError)) {
 			t.Error(err)

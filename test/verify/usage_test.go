@@ -37,8 +37,19 @@ func TestVerifyComparesClustersWithOtherShards(t *testing.T) {
 	run(t, first, "--against", address(ours.Masters[1].Node)).want(2, "are nodes of the same cluster")
 }
 
-// readerRules are those of the user in the manual.
-var readerRules = strings.Fields("~* &__sentinel__:hello +@read +@connection -@dangerous +info +cluster|info +cluster|nodes +subscribe +function|list +client|no-touch")
+// readerRules returns the rules of the manual's user, as far as a server knows them.
+func readerRules(t *testing.T, n deploy.Node) []string {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/ops/verify.md")
+	must(t, err)
+	_, line, _ := strings.Cut(string(page), "\nuser verifier on >PASSWORD ")
+	line, _, _ = strings.Cut(line, "\n")
+	rules := strings.Fields(line)
+	if !n.Ours && !n.AtLeast("7.2.0") {
+		return rules[:len(rules)-1]
+	}
+	return rules
+}
 
 func TestTLSAndUsersThatOnlyRead(t *testing.T) {
 	t.Parallel()
@@ -47,10 +58,8 @@ func TestTLSAndUsersThatOnlyRead(t *testing.T) {
 		authority := certstest.New(t)
 		n, pair := deploy.Spec{Ours: ours, Authority: authority}.Server(t), authority.Client("reader")
 		fill(t, 100, n)
-		rules := readerRules
-		if !ours && !n.AtLeast("7.2.0") {
-			rules = rules[:len(rules)-1]
-		}
+		n.Must("CONFIG", "SET", "acl-pubsub-default", "allchannels") // as in Redis 6.2
+		rules := readerRules(t, n)
 		password := fmt.Sprint("of-", ours)
 		n.Must(append([]string{"ACL", "SETUSER", "reader", "on", ">" + password}, rules...)...)
 		n.Must("ACL", "SETUSER", "default", "-@read")
@@ -82,12 +91,50 @@ func TestServersThatCannotBeReadAndMistakes(t *testing.T) {
 		{[]string{address(lone), "--against", address(lone)}, "the same server"},
 		{[]string{address(master), "--against", "redis://some:wrong@" + address(lone)}, "WRONGPASS"},
 		{[]string{address(master), "--against", "redis://some:" + secret + "@" + address(lone)}, "NOPERM"},
+		{[]string{address(master), "--against", address(lone), "--against", closed}, "cannot read " + closed},
+		{[]string{address(master), address(lone), "--against", address(lone)}, "the same server"},
+		{[]string{address(master), "--against", "tcp://" + closed}, "expected [USER:PASSWORD@]HOST[:PORT]"},
 		{[]string{address(master), "--against", ""}, "the value is empty"},
 		{[]string{address(master), "--rate", "0"}, "at least 1"},
 		{[]string{address(master), "--retry-time", "5"}, "need --against"},
 	} {
 		run(t, c.args...).want(2, c.text)
 	}
+}
+
+// Redis counts the replies that it buffers towards maxmemory.
+//
+//kvorum:also peers
+func TestVerifyEvictsNothing(t *testing.T) {
+	t.Parallel()
+	cache, other := deploy.Spec{}.Server(t), deploy.Spec{Ours: true}.Server(t)
+	lines := []string{"SELECT 1"}
+	for i := range 100 {
+		lines = append(lines, fmt.Sprintf("SETRANGE text:%d 300000 x", i))
+		for part := range 30 {
+			lines = append(lines, fmt.Sprintf("HSET page:%d %d %s", i, part, strings.Repeat("x", 8000)))
+		}
+	}
+	for range 40 {
+		lines = append(lines, "RPUSH images "+strings.Repeat("x", 400_000))
+	}
+	for _, n := range []deploy.Node{cache, other} {
+		fill(t, someKeys, n)
+		send(t, n, lines...)
+	}
+	cache.Must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", strconv.Itoa(field(cache, "used_memory")+4<<20))
+	run(t, address(other), "--against", address(cache)).want(0).wantEqualAtLeast(someKeys + 201)
+	if evicted := field(cache, "evicted_keys"); evicted > 0 {
+		t.Errorf("%d keys were evicted", evicted)
+	}
+}
+
+func TestServerNeedNotTellSizes(t *testing.T) {
+	t.Parallel()
+	first, second := deploy.Spec{Ours: true}.Server(t), deploy.Spec{}.Server(t, "--rename-command", "MEMORY", "NOMEMORY")
+	first.Must("ACL", "SETUSER", "default", "-memory")
+	fill(t, 100, first, second)
+	run(t, address(first), "--against", address(second)).want(0, "100 equal, 0 different")
 }
 
 func TestVerifyChangesNothing(t *testing.T) {

@@ -50,7 +50,7 @@ func (o *Options) Address(word string) (string, error) {
 	}
 	t := Default()
 	if err := t.ParseURI(word); err != nil {
-		return "", fmt.Errorf("%s: expected redis:// or rediss://, then [USER:PASSWORD@]HOST[:PORT]", strings.TrimSuffix(err.Error(), "."))
+		return "", fmt.Errorf("%s: expected [USER:PASSWORD@]HOST[:PORT] after redis:// or rediss://", strings.TrimSuffix(err.Error(), "."))
 	}
 	if t.DB != 0 {
 		return "", errors.New("the URI selects a database, but this address stands for a whole server: remove the number")

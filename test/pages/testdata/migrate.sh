@@ -60,7 +60,7 @@ systemctl start redis-server redis-sentinel
 ## A cluster
 /usr/share/kvorum/take-over --back redis-server >/run/output
 systemctl stop redis-server redis-sentinel
-/usr/bin/kvorum up cluster --replicas 0 --port 7100 --detach >/run/output
+/usr/bin/kvorum up cluster --replicas 1 --port 7100 --detach >/run/output
 sed -i '/^replicaof/d; s/^user .*//' /etc/redis/redis.conf
 echo 'cluster-enabled yes' >>/etc/redis/redis.conf
 rm -rf /var/lib/redis/*
