@@ -77,6 +77,11 @@ func (b *bucket) request(ctx context.Context, send func() error) error {
 		case "ExpiredToken", "TokenRefreshRequired", "InvalidAccessKeyId":
 			b.keys.Expire()
 			return send()
+		case minio.AuthorizationHeaderMalformed, minio.InvalidRegion, minio.AccessDenied:
+			// minio-go has noted the region that the refusal names. It would repeat the request, but its retries are off.
+			if minio.ToErrorResponse(err).Region != "" {
+				return send()
+			}
 		}
 		return err
 	})

@@ -51,6 +51,35 @@ func TestEveryRequestIsRetried(t *testing.T) {
 	}
 }
 
+func TestRegionIsTakenFromARefusal(t *testing.T) {
+	t.Parallel()
+	b := &s3mock.Bucket{Intercept: func(_ string, w http.ResponseWriter, r *http.Request) bool {
+		switch {
+		case r.URL.Query().Has("location"):
+			s3mock.Fail(w, http.StatusForbidden, "AccessDenied")
+		case !strings.Contains(r.Header.Get("Authorization"), "/eu-west-1/"):
+			w.WriteHeader(http.StatusBadRequest)
+			fmt.Fprint(w, "<Error><Code>AuthorizationHeaderMalformed</Code><Region>eu-west-1</Region></Error>")
+		default:
+			return false
+		}
+		return true
+	}}
+	start(t, b, map[string][]byte{"a": []byte("x")})
+	s, err := Open(s3mock.Location, func(name string) string {
+		if strings.HasSuffix(name, "REGION") {
+			return ""
+		}
+		return b.Getenv(name)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if data, err := s.Get(t.Context(), "a"); err != nil || string(data) != "x" {
+		t.Errorf("%q, %v", data, err)
+	}
+}
+
 func TestRetriesEndAfterTheStatedTime(t *testing.T) {
 	for want, failure := range map[time.Duration]error{
 		0:                minio.ErrorResponse{StatusCode: http.StatusForbidden},
