@@ -3,6 +3,7 @@ package backup
 // What a restore says about other points than the chosen one. It never takes another one by itself.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,27 +25,46 @@ func (x *index) warnOfLoss(ctx context.Context, p point, o *Restore) {
 	if o.BeforeFlush {
 		x.warnOfLaterFlush(ctx, o)
 	}
-	if o.At.IsZero() && !o.BeforeFlush {
-		x.warnOfRestart(ctx, o)
-	}
 }
 
-// warnOfRestart says if the newest point comes after a restart that has lost data.
-func (x *index) warnOfRestart(ctx context.Context, o *Restore) {
-	if r, ok := x.lastLoss(ctx); ok {
-		o.Say("Warning: master %s came back from a restart with only %d keys. The last point before that is --at %s", r.Master, *r.KeysAfter, Format(r.Before))
+// checkRestarts returns an error if the newest point p was not asked for, and still lacks most of the keys that a restart has lost. Once
+// they are back, as after a restore, it only warns: the loss stays in the repository for the whole retention period.
+func (x *index) checkRestarts(ctx context.Context, p point, o *Restore) error {
+	if !o.At.IsZero() || o.BeforeFlush {
+		return nil
 	}
-}
-
-// lastLoss returns the newest restart that has lost most keys.
-func (x *index) lastLoss(ctx context.Context) (loss Restart, ok bool) {
-	t, _ := x.timeline(ctx) // if the store fails, so does the restore
-	for _, r := range slices.Backward(t.restarts(x)) {
-		if r.lostMajorityOfKeys() {
-			return r, true
+	losses := x.losses(ctx)
+	for _, loss := range losses {
+		if o.mayBeIn(loss.slots.set()) && loss.lastsUntil(p) {
+			return loss.askForTime(p)
 		}
 	}
-	return loss, false
+	if len(losses) > 0 {
+		r := losses[0]
+		o.Say("Warning: master %s came back from a restart with only %d keys. The last point before that is --at %s", r.Master, *r.KeysAfter, Format(r.Before))
+	}
+	return nil
+}
+
+// losses returns the restarts that have lost most keys, the newest first.
+func (x *index) losses(ctx context.Context) []Restart {
+	t, _ := x.timeline(ctx) // if the store fails, so does the restore
+	losses := slices.DeleteFunc(t.restarts(x), func(r Restart) bool { return !r.lostMajorityOfKeys() })
+	slices.Reverse(losses)
+	return losses
+}
+
+// lastsUntil reports whether the shards that have the restarted master's slots at a later point still lack most of its keys.
+func (r Restart) lastsUntil(p point) bool {
+	lost := Selection{Slots: new(r.slots.set())}
+	p.Shards = slices.DeleteFunc(slices.Clone(p.Shards), func(s shard) bool { return !lost.needs(s) })
+	r.KeysAfter = cmp.Or(p.keys(), r.KeysAfter)
+	return r.lostMajorityOfKeys()
+}
+
+func (r Restart) askForTime(newest point) error {
+	return fmt.Errorf("master %s came back from a restart with only %d keys. Add --at %s for the last point before that, or --at %s for the newest",
+		r.Master, *r.KeysAfter, Format(r.Before), formatMs(newest.Time))
 }
 
 // warnOfLaterFlush says if the chosen flush may not be the last one. The keys that are restored now would then keep out newer values.

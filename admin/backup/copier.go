@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"time"
 
 	"kvorum/base/slot"
@@ -30,6 +31,8 @@ type copier struct {
 	exported  map[exportedKey]bool // their keys that have been copied
 	strays    int                  // keys of the present shard in slots that it neither owned nor imported
 	libraries map[string]string    // code by name
+
+	matched, rejected bool // the selection has taken, and has left out, some key
 }
 
 type exportedKey struct {
@@ -71,6 +74,13 @@ func (c *copier) copyAll(title string, shards []*replayed) error {
 	return nil
 }
 
+// missesAll reports whether the selection has matched no key although there may be some, as after a typing error. That is not so
+// for an empty backup, nor for the slots of an empty shard. skipped says that some shards were not read.
+func (c *copier) missesAll(skipped bool) bool {
+	byName := c.Patterns != nil && !slices.Contains(c.Patterns, "*")
+	return !c.matched && (c.rejected || skipped && byName)
+}
+
 // copyShard copies the keys that a shard has in some slots. imports says that another shard owns them, which has been copied.
 func (c *copier) copyShard(s *replayed, slots slot.Set, imports bool) error {
 	f, err := os.Open(s.path)
@@ -103,9 +113,14 @@ func (c *copier) copyShard(s *replayed, slots slot.Set, imports bool) error {
 		if !imports {
 			c.step.Add(1)
 		}
-		if !c.selects(it) || !c.takes(it, &slots) {
+		if !c.selects(it) {
+			c.rejected = true
 			continue
 		}
+		if !c.takes(it, &slots) {
+			continue
+		}
+		c.matched = true
 		if it.Expiry >= 0 && it.Expiry <= now {
 			c.Expired++
 			continue

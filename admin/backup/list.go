@@ -26,6 +26,8 @@ type Restart struct {
 	Before                time.Time // the last point before it
 	Master                string
 	KeysBefore, KeysAfter *int64 // nil if not known
+
+	slots ranges // of the master
 }
 
 // String returns the time, the master, and its numbers of keys.

@@ -40,7 +40,7 @@ type shard struct {
 	Slots ranges `json:"slots,omitempty"` // all slots for a server outside of a cluster
 	// Imports are slots of another shard that migrate here key by key. Of a key that both have, the other shard's counts.
 	Imports ranges `json:"imports,omitempty"`
-	// Keys is about how many the master had, for messages. Older points lack it.
+	// Keys is about how many the master had, by which a loss is noticed. Older points lack it.
 	Keys *int64 `json:"keys,omitempty"`
 	// Filters has the directives of RedisBloom, by name.
 	Filters map[string]string `json:"filters,omitempty"`

@@ -96,13 +96,29 @@ func (x *index) copyBase(ctx context.Context, b *base, w io.Writer, step Step) e
 
 // copyStream writes the commands that follow a base and change data.
 func (x *index) copyStream(ctx context.Context, basePath string, list []slice, w io.Writer, step Step) error {
-	db, err := streamDB(basePath)
+	base, err := os.Open(basePath)
+	if err != nil {
+		return err
+	}
+	defer base.Close()
+	db, err := streamDB(base)
 	if err != nil {
 		return err
 	}
 	if _, err := w.Write(resp.AppendCommandStrings(nil, "SELECT", db)); err != nil {
 		return err
 	}
+	return x.eachCommand(ctx, list, step, func(args [][]byte, raw []byte) error {
+		if changesNoData(args) {
+			return nil
+		}
+		_, err := w.Write(raw)
+		return err
+	})
+}
+
+// eachCommand calls take for the commands in some slices of a stream, with borrowed bytes.
+func (x *index) eachCommand(ctx context.Context, list []slice, step Step, take func(args [][]byte, raw []byte) error) error {
 	var names []string
 	for _, s := range list {
 		names = append(names, s.of.name())
@@ -122,8 +138,8 @@ func (x *index) copyStream(ctx context.Context, basePath string, list []slice, w
 			if err != nil {
 				return &objectError{name, err}
 			}
-			if args != nil && !changesNoData(args) {
-				if _, err := w.Write(bytes.TrimLeft(in[:size], "\r\n")); err != nil {
+			if args != nil {
+				if err := take(args, bytes.TrimLeft(in[:size], "\r\n")); err != nil {
 					return err
 				}
 			}
@@ -135,13 +151,8 @@ func (x *index) copyStream(ctx context.Context, basePath string, list []slice, w
 }
 
 // streamDB returns the database that is selected in the stream at a base. A replica passes on its master's stream, without a SELECT.
-func streamDB(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	for in := rdb.NewScanner(f, false); ; {
+func streamDB(base io.Reader) (string, error) {
+	for in := rdb.NewScanner(base, false); ; {
 		it, err := in.Next()
 		switch {
 		case err != nil:

@@ -71,6 +71,12 @@ func (r Repository) Restore(ctx context.Context, o Restore) (*Restored, error) {
 	if err != nil {
 		return nil, x.withReadablePoint(ctx, err, &o)
 	}
+	if err := x.checkRestarts(ctx, p, &o); err != nil {
+		return nil, err
+	}
+	if err := x.limitToFlushed(ctx, &o); err != nil {
+		return nil, err
+	}
 	x.warnOfLoss(ctx, p, &o)
 	return o.run(ctx, about, p.Shards, func(i int, dir, title string) (*replayed, error) {
 		data, err := x.replay(ctx, p.Shards[i], dir, title, &o)
@@ -120,6 +126,9 @@ func (o *Restore) run(ctx context.Context, about string, all []shard, replay fun
 	}
 	c := newCopier(ctx, o, out)
 	err = c.copyAll("Writing", shards)
+	if err == nil && c.missesAll(len(shards) < len(all)) {
+		return nil, errors.New("nothing was restored: the selection matches no key of the backup")
+	}
 	if err == nil {
 		c.Kept, err = out.finish()
 		c.Keys -= c.Kept

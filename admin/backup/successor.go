@@ -5,7 +5,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -34,8 +33,8 @@ func (r Repository) Exists(ctx context.Context) (bool, error) {
 	return err == nil, err
 }
 
-// Choose returns the point for o.At, for a restore that cannot be repeated. So where Restore would only warn that the newest point
-// comes after a loss of most keys, Choose asks for a time.
+// Choose returns the point for o.At, for a restore that cannot be repeated. So after a loss of most keys it asks for a time even if
+// as many keys are there again.
 func (r Repository) Choose(ctx context.Context, o Restore) (Choice, error) {
 	x, err := r.open(ctx, o.Progress)
 	if err != nil {
@@ -46,9 +45,8 @@ func (r Repository) Choose(ctx context.Context, o Restore) (Choice, error) {
 		return Choice{}, x.withReadablePoint(ctx, err, &o)
 	}
 	if o.At.IsZero() {
-		if loss, ok := x.lastLoss(ctx); ok {
-			return Choice{}, fmt.Errorf("master %s came back from a restart with only %d keys. Add --at %s for the last point before that, or --at %s for the newest",
-				loss.Master, *loss.KeysAfter, Format(loss.Before), formatMs(p.Time))
+		if losses := x.losses(ctx); len(losses) > 0 {
+			return Choice{}, losses[0].askForTime(p)
 		}
 	}
 	return Choice{time.UnixMilli(p.Time), time.UnixMilli(x.newestBatch().last), p.Shards}, nil

@@ -154,7 +154,7 @@ func (t timeline) restarts(x *index) (list []Restart) {
 	for _, now := range t {
 		newSource := len(before.Shards) > 0 && len(now.Shards) > 0 && x.generationAt(before.Time) != x.generationAt(now.Time)
 		if newSource {
-			if r := (Restart{time.UnixMilli(before.Time), now.Shards[0].Master, before.keys(), now.keys()}); r.lostMajorityOfKeys() {
+			if r := (Restart{time.UnixMilli(before.Time), now.Shards[0].Master, before.keys(), now.keys(), allSlots}); r.lostMajorityOfKeys() {
 				list = append(list, r)
 			}
 		}
@@ -164,7 +164,7 @@ func (t timeline) restarts(x *index) (list []Restart) {
 			}
 			seen[s.ID] = true
 			if old, ok := replacedShard(before, now.point, s); ok && !newSource && !x.precedes(old.position, s.position) {
-				list = append(list, Restart{time.UnixMilli(before.Time), s.Master, old.Keys, s.Keys})
+				list = append(list, Restart{time.UnixMilli(before.Time), s.Master, old.Keys, s.Keys, s.Slots})
 			}
 		}
 		if len(now.Shards) > 0 {

@@ -224,9 +224,6 @@ func (o *options) restoreFrom(ctx context.Context, repo backup.Repository, out i
 		return err
 	}
 	fmt.Fprintf(out, "Restored %d keys.\n", done.Keys)
-	if r.Partial() && *done == (backup.Restored{}) {
-		fmt.Fprintln(out, "Warning: the selection matches no key of the backup.")
-	}
 	if done.Kept > 0 {
 		fmt.Fprintf(out, "%d keys exist in the target, and were not replaced.\n", done.Kept)
 	}

@@ -58,10 +58,13 @@ func TestRestartWithoutDataIsListed(t *testing.T) {
 	if _, err := (backup.Repository{Store: r.store}).Choose(t.Context(), newest); err == nil || !strings.Contains(err.Error(), "--at "+before) {
 		t.Errorf("a lost site would get the empty point: %v", err)
 	}
-	find(t, `Warning.*(`+before+`)`, r.must("restore", "--to", address(source)))
-	if keys := r.keysAt("--at", before); keys != "a b" {
+	r.fails("Add --at "+before, "restore", "--to", address(source))
+	r.must("restore", "--to", address(source), "--at", before)
+	if keys := keysOf(source); keys != "a b" {
 		t.Errorf("keys: %s", keys)
 	}
+	f.awaitPoint() // which has the keys again
+	find(t, `Warning.*(`+before+`)`, r.must("restore", "--to", address(server(t, true))))
 }
 
 func TestUnknownCommandIsFollowedByABase(t *testing.T) {
