@@ -60,6 +60,11 @@ func (r *run) agreeOnPlan() ([]step, error) {
 		}
 	}
 	d, steps := r.deployment, plan(r.listed, r.leaving)
+	for _, t := range r.listed {
+		for _, flaw := range t.Flaws {
+			r.say("Warning: %s: %s.", t.name, flaw)
+		}
+	}
 	if d.Unrendered {
 		r.say("Note: the hosts' files in %s are from another version, or from before an edit of deployment.json or backup.env. To update them: kvorum init %s %[1]s", r.Dir, d.Kind)
 	}

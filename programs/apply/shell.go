@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -27,6 +28,8 @@ const (
 	// silenceMax is how long a host may take for a short command before the operator hears of it. The run goes on waiting: ssh may be
 	// asking for a passphrase. The limits of sshOptions do not apply behind a ControlMaster.
 	silenceMax = 15 * time.Second
+
+	uploadPieceBytes = 64 << 10
 
 	// remoteCommand means the same to every login shell.
 	remoteCommand = `sh -c 'read -r line && eval "$line"'`
@@ -203,14 +206,24 @@ func (s *shell) slowOutput(line string, allowed time.Duration) (string, error) {
 
 // upload writes a file. All of the content is consumed even if that fails, or the shell would execute the rest.
 func (s *shell) upload(path string, content []byte) error {
-	defer s.watch(0)()
+	stop := s.watch(0)
+	defer func() { stop() }()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var said strings.Builder
 	const receive = "echo %s ready; head -c %d | { cat >%s || { cat >/dev/null; false; }; }\n"
 	status, err := s.turn(&said, fmt.Appendf(nil, receive, s.marker, len(content), command(path)))
 	if status == "ready" {
-		status, err = s.turn(&said, content)
+		// A slow link is no silence: each piece counts as an answer. ssh buffers the last megabytes, which get as much time as all others.
+		began := time.Now()
+		for piece := range slices.Chunk(content, uploadPieceBytes) {
+			_, _ = s.in.Write(piece) // the output ends, too, and tells why
+			stop()
+			stop = s.watch(0)
+		}
+		stop()
+		stop = s.watch(time.Since(began))
+		status, err = s.turn(&said, nil)
 	}
 	if err == nil && status != "0" {
 		return fmt.Errorf("writing %s: %s", path, strings.TrimSpace(said.String()))

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // Scripts stand for ssh and sudo here. make hosts-test has the real ones.
@@ -52,6 +53,20 @@ func TestSudoAsksOnlyWhenItsPasswordIsUnknown(t *testing.T) {
 		if errors.Is(err, ErrUnreachable) != (host == "off") {
 			t.Errorf("%s: %v", host, err)
 		}
+	}
+}
+
+func TestEachPieceOfAnUploadEndsTheSilence(t *testing.T) {
+	dir, waits := standIns(t), 0
+	s, err := openShell("east1", typing("it's east"), func(time.Duration) func() bool {
+		return func() bool { waits++; return true }
+	})
+	must(t, err)
+	defer s.close()
+	const pieces = 20
+	must(t, s.upload(filepath.Join(dir, "package"), make([]byte, pieces*uploadPieceBytes)))
+	if waits < pieces {
+		t.Errorf("the host had only %d waits for %d pieces", waits, pieces)
 	}
 }
 

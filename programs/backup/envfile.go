@@ -14,6 +14,7 @@ import (
 type Assignment struct {
 	Line        int // on which it begins
 	Name, Value string
+	Exported    bool // the line begins with export, so systemd drops it
 }
 
 // BadLine is a line of an environment file that cannot be understood. Its message never has the Text, which may be a secret.
@@ -27,7 +28,7 @@ func (b BadLine) Error() string { return fmt.Sprintf("line %d: %s", b.Line, b.Pr
 
 const blanks = " \t"
 
-var assignmentStart = regexp.MustCompile(`^[ \t]*(?:export[ \t]+)?([A-Za-z_][A-Za-z0-9_]*)[ \t]*=`)
+var assignmentStart = regexp.MustCompile(`^[ \t]*(export[ \t]+)?([A-Za-z_][A-Za-z0-9_]*)[ \t]*=`)
 
 // ParseAssignments reads an environment file. After a bad line it continues with the next one.
 func ParseAssignments(text string) (list []Assignment, bad []BadLine) {
@@ -47,7 +48,7 @@ func ParseAssignments(text string) (list []Assignment, bad []BadLine) {
 			case !utf8.ValidString(value) || strings.Contains(value, "\x00"):
 				bad = append(bad, BadLine{number, line, "the value is no UTF-8 text"})
 			default:
-				list, rest = append(list, Assignment{number, start[1], value}), after
+				list, rest = append(list, Assignment{number, start[2], value, start[1] != ""}), after
 			}
 		}
 		number += strings.Count(text[:len(text)-len(rest)], "\n")

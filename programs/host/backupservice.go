@@ -51,13 +51,30 @@ func (s *session) checkBackup(source directory) error {
 			return refuse(f.err)
 		}
 	}
-	for _, f := range installed {
-		s.say("Warning: %v.", f.err)
-	}
 	if err := s.Backup.checkAccess(backupVariables(source)); err != nil {
 		return refuse(err)
 	}
 	return nil
+}
+
+// installedBackupFlaws returns a sentence for each line of this host's own backupFile that the service drops, or ends with.
+func (s *session) installedBackupFlaws() (flaws []string) {
+	if !s.Backup.isOn() {
+		return nil
+	}
+	etc := directory{path: s.etc("")}
+	for _, f := range backupFileFlaws(etc) {
+		flaws = append(flaws, f.err.Error())
+	}
+	content, _ := etc.read(backupFile) // missing at first
+	assignments, _ := backupprogram.ParseAssignments(content)
+	for _, a := range assignments {
+		if a.Exported {
+			flaws = append(flaws, fmt.Sprintf("%s, line %d: the service does not get %s, because systemd drops a line that begins with export",
+				s.etc(backupFile), a.Line, a.Name))
+		}
+	}
+	return flaws
 }
 
 func (s *session) isFounded() bool {

@@ -107,6 +107,16 @@ func TestABackupThatDoesNotStopIsRestartedByTheNextInstallation(t *testing.T) {
 	}
 }
 
+func TestExportInTheFileOfAHostGetsAWarning(t *testing.T) {
+	s := &session{machine: machine{root: root(t.TempDir())}}
+	s.Backup.Repository = "/srv/backup"
+	must(t, os.MkdirAll(s.etc(""), 0o700))
+	must(t, os.WriteFile(s.etc(backupFile), []byte("REPOSITORY=/srv/backup\nexport AWS_SECRET_ACCESS_KEY=hush\n"), 0o600))
+	if text := strings.Join(s.installedBackupFlaws(), "\n"); !strings.Contains(text, "line 2: the service does not get AWS_SECRET_ACCESS_KEY") || strings.Contains(text, "hush") {
+		t.Error(text)
+	}
+}
+
 func TestMistypedVariablesOfTheBackupGetAWarning(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "shop")
 	runInit(t, dir, "cluster --hosts a,b,c --no-tls --backup s3://bucket/shop", "")

@@ -45,6 +45,7 @@ type Report struct {
 	Restore bool     `json:"restore,omitempty"`
 
 	Warnings []string  `json:"warnings,omitempty"`
+	Flaws    []string  `json:"flaws,omitempty"`    // of the installed files; unlike Warnings, they matter without a step on this host
 	Refusals []Refusal `json:"refusals,omitempty"` // they count if the plan has a step on this host
 }
 
@@ -95,6 +96,7 @@ func (s *session) report(source directory, program string) (*Report, error) {
 	if err := s.reportBackup(r, source, &before.deployment); err != nil {
 		return nil, err
 	}
+	r.Flaws = s.installedBackupFlaws()
 	s.reportMembers(r, &before.deployment)
 	s.reportDisks(r)
 	if !r.Installed {

@@ -31,6 +31,9 @@ func (s *session) install(source directory) error {
 	if err != nil {
 		return err
 	}
+	for _, flaw := range s.installedBackupFlaws() {
+		s.say("Warning: %s.", flaw)
+	}
 
 	purged := s.hasRun(s.own()[0]) && !exists(s.etc(s.own()[0].file()))
 	etc, err := s.prepare()
