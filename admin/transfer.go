@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"kvorum/admin/plan"
+	"kvorum/admin/wire"
 )
 
 // transfer is a list of slots that one master gives to another one.
@@ -73,6 +74,10 @@ func (s *session) carry(list []*transfer, display style) error {
 	losses, err := Execute(step, s.at)
 	s.lossy = len(losses) > 0
 	s.showFindings(losses, "%s during the slot migration, so keys may be missing.")
+	evicted := slices.ContainsFunc(losses, func(f plan.Finding) bool { return f.Kind == plan.Evicted })
+	if err == nil && evicted && !s.Force {
+		return wire.Failf("The slots have moved, but a target has evicted keys meanwhile. Raise its maxmemory before you move more.")
+	}
 	return err
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -47,6 +48,7 @@ type Job struct {
 	shown   *progress
 	copied  atomic.Int64 // keys that were copied from a snapshot or a file
 	pauses  atomic.Bool  // a source can let its writers wait
+	lacking atomic.Bool  // see warnOfLack
 
 	mu      sync.Mutex // held to change parts, and to use what follows
 	parts   []*part
@@ -223,6 +225,9 @@ func (j *Job) finish(err error) error {
 	if err == nil && j.journal.stays {
 		return j.journal.close()
 	}
+	if err == nil && j.lacking.Load() {
+		return errors.Join(wire.Failf("The import has ended, but is not complete: see the warnings above."), j.journal.remove())
+	}
 	if err == nil {
 		return j.journal.remove()
 	}
@@ -236,6 +241,12 @@ func (j *Job) finish(err error) error {
 		err = fmt.Errorf("*** Interrupted after %d keys. The same command with --resume continues.", j.copied.Load())
 	}
 	return errors.Join(err, j.journal.close())
+}
+
+// warnOfLack names something that the import was asked to bring, and that the target may lack. The import goes on, and fails at its end.
+func (j *Job) warnOfLack(format string, args ...any) {
+	j.lacking.Store(true)
+	j.Out.Warn(format, args...)
 }
 
 // Run imports running servers.
@@ -256,6 +267,9 @@ func (j *Job) Run() (err error) {
 	j.warnOfLosses() // also the cause of a difference
 	if err != nil {
 		return err
+	}
+	if j.Move && j.lacking.Load() {
+		return wire.Failf("The source was not emptied. The same command with --resume copies what is missing.")
 	}
 	if err := j.confirm(); err != nil { // replicas catch up now, and not while writers wait
 		return err
@@ -283,7 +297,7 @@ func (j *Job) warnOfLosses() {
 			if loss.Kind == plan.Evicted {
 				advice = " Raise its maxmemory."
 			}
-			j.Out.Warn("*** %s during the import, so imported keys may be missing.%s\n", loss, advice)
+			j.warnOfLack("*** %s during the import, so imported keys may be missing.%s\n", loss, advice)
 		}
 	}
 }
@@ -511,8 +525,12 @@ func (j *Job) functions() error {
 	v, err := j.parts[0].src.conn.Do("FUNCTION", "LIST", "WITHCODE")
 	var reply *client.ReplyError
 	if errors.As(err, &reply) {
-		if err := j.parts[0].src.conn.explainRefusal(errors.New(reply.Text)); !errors.Is(err, errNoFunctions) {
-			j.Out.Warn("*** Function libraries are not copied: %s\n", err)
+		src, warn := j.parts[0].src.conn, j.Out.Warn
+		if info, _ := src.info("memory"); info.Libraries > 0 { // a server that does not tell may have none
+			warn = j.warnOfLack
+		}
+		if err := src.explainRefusal(errors.New(reply.Text)); !errors.Is(err, errNoFunctions) {
+			warn("*** Function libraries are not copied: %s\n", err)
 		}
 		return nil
 	}
@@ -538,9 +556,12 @@ func (j *Job) function(code string) error {
 	for _, k := range j.parts[0].sinks {
 		_, err := k.to.Do(words...)
 		var reply *client.ReplyError
-		if errors.As(err, &reply) {
+		switch {
+		case errors.As(err, &reply) && strings.HasPrefix(reply.Text, "ERR Library") && strings.HasSuffix(reply.Text, "already exists"):
 			j.Out.Warn("*** A function library is unchanged in %s: %s\n", k.to.Address, reply.Text)
-		} else if err != nil {
+		case reply != nil:
+			j.warnOfLack("*** %s does not take a function library: %s\n", k.to.Address, reply.Text)
+		case err != nil:
 			return err
 		}
 	}

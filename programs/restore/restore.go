@@ -233,7 +233,7 @@ func (r *request) install(s *service, d *data, state *datadir.State, empty bool)
 	if err := replace(s, d, out); err != nil {
 		return err
 	}
-	defer s.warnOfMemory()
+	defer func() { err = errors.Join(err, s.checkMemory()) }()
 
 	switch {
 	case grouped:

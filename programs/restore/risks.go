@@ -43,15 +43,20 @@ func (s *service) checkFit(size int64) error {
 	return s.refuse(findings[0].String(), "Raise maxmemory in "+s.config)
 }
 
-// warnOfMemory warns if the restored server is at its limit nevertheless.
-func (s *service) warnOfMemory() {
+// checkMemory warns if the restored server is at its limit nevertheless. Evictions are an error, unless --force has accepted them.
+func (s *service) checkMemory() error {
 	info, _ := s.askInfo() // zero if the server does not tell
 	switch m := info.Memory; {
 	case m.EvictedKeys > 0:
-		fmt.Fprintf(s.out, "Warning: the server has evicted %d keys of the backup so far. To get all, raise maxmemory and repeat the restore.\n", m.EvictedKeys)
+		loss := fmt.Errorf("the server has evicted %d keys of the backup so far. To get all, raise maxmemory and repeat the restore", m.EvictedKeys)
+		if !s.force {
+			return loss
+		}
+		fmt.Fprintf(s.out, "Warning: %v.\n", loss)
 	case m.Max > 0 && m.Used-m.NotCounted > m.Max:
 		fmt.Fprintln(s.out, "Warning: the backup exceeds maxmemory, so the server evicts keys or rejects writes. Raise maxmemory.")
 	}
+	return nil
 }
 
 // settings returns the values that directives have in the running server, or in its file if it does not tell.

@@ -39,7 +39,7 @@ func TestTargetThatIsDownIsNeitherRemovedNorLeftOutOfABackup(t *testing.T) {
 	wantManager(t, 0, "[OK] 1 keys imported", "import", restored.address(), "--from-file", complete)
 }
 
-func TestRestoreWarnsOfEvictions(t *testing.T) {
+func TestRestoreFailsAfterEvictions(t *testing.T) {
 	t.Parallel()
 	source, small, dir := Start(t, "k", "", "--repl-diskless-sync-delay", "0").Masters[0], Start(t, "k", "").Masters[0], t.TempDir()
 	for i := range 400 {
@@ -47,7 +47,7 @@ func TestRestoreWarnsOfEvictions(t *testing.T) {
 	}
 	mustManage(t, true, "backup", source.address(), dir)
 	small.Must("CONFIG", "SET", "maxmemory", "30mb", "maxmemory-policy", "allkeys-lru")
-	wantManager(t, 0, "imported keys may be missing", "import", small.address(), "--from-file", dir)
+	wantManager(t, 1, "imported keys may be missing", "import", small.address(), "--from-file", dir)
 }
 
 // The replica of Redis 7 that has replaced the target has its keys, and knows nothing of the migration.
