@@ -56,10 +56,12 @@ type Count struct {
 	Lost, Remain bool // what the operation does to them; neither for counts that change together
 }
 
-// FarWorseThan reports whether a count means a loss of a higher order of magnitude than the one that was shown.
-func (c Count) FarWorseThan(shown Count) bool {
-	tenfold := func(more, fewer int64) bool { return more > 0 && more >= 10*fewer }
-	losesMore, keepsFewer := c.Lost && tenfold(c.Keys, shown.Keys), c.Remain && tenfold(shown.Keys, c.Keys)
+// Tolerance is by how many keys a count that was shown may become worse without a new consent.
+func (c Count) Tolerance() int64 { return c.Keys / 10 }
+
+// WorseThan reports whether a count means a greater loss than the one that was shown, beyond its Tolerance.
+func (c Count) WorseThan(shown Count) bool {
+	losesMore, keepsFewer := c.Lost && c.Keys > shown.Keys+shown.Tolerance(), c.Remain && c.Keys < shown.Keys-shown.Tolerance()
 	return c.Owner == shown.Owner && (losesMore || keepsFewer)
 }
 

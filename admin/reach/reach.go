@@ -260,7 +260,7 @@ func Secret(setting string) bool {
 // perServer lists the settings that differ between servers by their nature, besides the announced addresses.
 var perServer = []string{
 	"port", "tls-port", "bind", "bind-source-addr", "dir", "pidfile", "logfile", "unixsocket", "replicaof", "slaveof", "metrics-port",
-	"cluster-port", "cluster-plain-port", "cluster-config-file", "dbfilename",
+	"cluster-port", "cluster-plain-port", "cluster-config-file", "dbfilename", "proc-title-template",
 }
 
 // PerServer reports whether each server usually has its own value of a setting, whose name is in lower case.

@@ -24,14 +24,18 @@ func Escape(raw string) string { return Line(strings.ReplaceAll(raw, `\`, `\\`))
 // Line returns bytes as one line for reading only: as Escape does, but backslashes stay single.
 func Line(raw string) string { return visible(raw, "") }
 
-// Lines does what Line does, and keeps line feeds and tabs.
+// Lines does what Line does, and keeps line feeds and tabs, and the joiners of emoji and of scripts such as Persian.
 func Lines(raw string) string { return visible(raw, "\n\t") }
 
 func visible(raw, kept string) string {
 	var b strings.Builder
+	mayJoin := false // after ASCII a joiner has no effect, and would only hide
 	for len(raw) > 0 {
 		r, size := utf8.DecodeRuneInString(raw)
-		if (r != utf8.RuneError || size > 1) && (unicode.IsGraphic(r) || strings.ContainsRune(kept, r)) {
+		graphic := (r != utf8.RuneError || size > 1) && unicode.IsGraphic(r)
+		joins := mayJoin && (r == '\u200c' || r == '\u200d')
+		mayJoin = kept != "" && graphic && size > 1
+		if graphic || joins || strings.ContainsRune(kept, r) {
 			b.WriteString(raw[:size])
 		} else {
 			for i := range size {

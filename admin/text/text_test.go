@@ -28,6 +28,15 @@ func TestEscapedTextIsHarmlessAndComesBack(t *testing.T) {
 	}
 }
 
+func TestLinesKeepOnlyJoinersThatJoin(t *testing.T) {
+	const family, persian = "👩\u200d👧", "می\u200cروم"
+	for raw, want := range map[string]string{family: family, persian: persian, "a\u200db": `a\xe2\x80\x8db`} {
+		if have := Lines(raw); have != want || Line(raw) == raw {
+			t.Errorf("%q is shown as %q, and in a name as %q", raw, have, Line(raw))
+		}
+	}
+}
+
 func dictionary(t *testing.T, name string) (sentences map[string]string) {
 	t.Helper()
 	file, err := Dictionaries.ReadFile(name)

@@ -192,7 +192,11 @@ func (d *Dashboard) change(ctx context.Context, who *person, r struct {
 	}
 	place, err := d.store(who, r.Database).Change(ctx, r.Change)
 	if err != nil {
-		_ = d.record(who, "key not changed", append(details, "error", text.Of(err).Error())...) // the first error is the one to tell
+		outcome := "key not changed"
+		if text.Of(err).Key == keys.ResultUnknown {
+			outcome = "key change unanswered"
+		}
+		_ = d.record(who, outcome, append(details, "error", text.Of(err).Error())...) // the first error is the one to tell
 	}
 	return place, err
 }

@@ -14,10 +14,12 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"kvorum/admin/survey"
 	"kvorum/netloop"
+	"kvorum/process"
 	"kvorum/programs/dashboard/act"
 )
 
@@ -51,6 +53,8 @@ type Dashboard struct {
 	jobs     jobs
 	streams  chan struct{} // one element for each open stream
 	files    func() map[string]*file
+
+	savedAtMs atomic.Int64 // see frame
 }
 
 // Start begins to serve the page. It does not wait for the servers of the deployment, which may all be down.
@@ -71,7 +75,21 @@ func Start(o Options) (*Dashboard, error) {
 		ErrorLog: log.New(io.Discard, "", 0), // failed handshakes of strangers
 	}
 	go func() { _ = d.server.Serve(d.listener) }() // returns when Close is called
+	if o.BackupDir != "" {
+		go d.watchBackups()
+	}
 	return d, nil
+}
+
+// watchBackups looks for the newest backup until Close is called. The streams do not read the directory themselves, because its disk may hang.
+func (d *Dashboard) watchBackups() {
+	for more := true; more; more = process.Pause(d.ctx, time.Second) {
+		var savedAtMs int64
+		if at, ok := act.NewestBackup(d.options.BackupDir); ok {
+			savedAtMs = at.UnixMilli()
+		}
+		d.savedAtMs.Store(savedAtMs)
+	}
 }
 
 func (d *Dashboard) checkOptions() (err error) {

@@ -100,6 +100,7 @@ func (js *jobs) wait() {
 func (d *Dashboard) plan(ctx context.Context, who *person, r act.Request) (any, error) {
 	plan, err := act.Prepare(ctx, act.Scene{Survey: d.survey, Login: who.login, BackupDir: d.options.BackupDir, Supervisor: d.options.Supervisor}, r)
 	if err != nil {
+		_ = d.record(who, "plan refused", "action", text.Head(r.Action, 20), "error", text.Of(err).Error()) // the first error is the one to tell
 		return nil, err
 	}
 	js, id := &d.jobs, rand.Text()

@@ -17,7 +17,8 @@ const streamsMax = 100 // each stream has a compressor of a megabyte
 // frame is an event of the stream: all that the first view shows.
 type frame struct {
 	*survey.Overview
-	Job *jobTitle `json:"job"` // the action that runs; nil if none does
+	Job       *jobTitle `json:"job"`               // the action that runs; nil if none does
+	SavedAtMs int64     `json:"savedAt,omitempty"` // Unix time of the newest backup in Options.BackupDir; 0 if there is none
 }
 
 // stream sends each new overview as a server-sent event. A browser that is slow misses some, and never holds up the survey.
@@ -45,8 +46,8 @@ func (d *Dashboard) stream(w http.ResponseWriter, r *http.Request) {
 	}
 	for {
 		p, next := d.survey.Overview()
-		data, _ := json.Marshal(frame{p, d.jobs.title()})         // these types have nothing that JSON lacks
-		_ = control.SetWriteDeadline(time.Now().Add(transferMax)) // every connection of the server has deadlines
+		data, _ := json.Marshal(frame{p, d.jobs.title(), d.savedAtMs.Load()}) // these types have nothing that JSON lacks
+		_ = control.SetWriteDeadline(time.Now().Add(transferMax))             // every connection of the server has deadlines
 		if _, err := io.WriteString(out, "data: "+string(data)+"\n\n"); err != nil || flush() != nil || control.Flush() != nil {
 			return
 		}

@@ -254,7 +254,7 @@ func TestStopEndsTheTransferOfABackup(t *testing.T) {
 		p.must("job", fields{"stop": true}, &job)
 		return !job.Runs
 	})
-	if files, _ := filepath.Glob(backups + "/*/*"); job.Failed.Key != "error.stopped" || files != nil {
+	if files, _ := filepath.Glob(backups + "/*/*"); job.Failed.Key != "error.stopped" || len(files) != 1 || filepath.Base(files[0]) != "INCOMPLETE" {
 		t.Errorf("the action ends with %q, and leaves %q", job.Failed.Key, files)
 	}
 }

@@ -107,7 +107,7 @@ func TestPlansNameTheirRisks(t *testing.T) {
 		setting("maxmemory", "1kb", ""):                "risk.maxmemory",
 		setting("maxmemory", "8gb", ""):                "",
 		setting("maxmemory-policy", "allkeys-lru", ""): "risk.policy",
-		setting("maxclients", "1", replica.address()):  "risk.maxclients",
+		setting("maxclients", "1", replica.address()):  "risk.maxclients risk.lowered",
 		setting("min-replicas-to-write", "2", ""):      "risk.replicas",
 		setting("min-replicas-to-write", "1", ""):      "risk.no.spare",
 		setting("appendfsync", "no", ""):               "risk.persistence",

@@ -106,8 +106,9 @@ func TestApplyStopsAtANewRisk(t *testing.T) {
 	p.refuses("new risk", "run", fields{"id": plan.ID})
 	added.want("1", "GET", "a")
 
+	added.want("OK", "DEBUG", "POPULATE", "9")
 	p.must("plan", add, &plan)
-	added.want("OK", "SET", "b", "1") // only the number changes
+	added.want("OK", "SET", "b", "1") // only the number changes, by a tenth
 	p.must("run", fields{"id": plan.ID}, nil)
 	wait.For(t, "the server is a replica", func() bool { return added.follows(master) })
 }

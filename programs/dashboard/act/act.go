@@ -6,7 +6,7 @@
 // steps, each a sentence with its commands. Package admin/plan checks the servers; only the risks of the dashboard's own steps are here.
 //
 // A1: Prepare changes nothing. A2: every connection is made with the person's login. A3: a plan runs only while the masters and
-// their slots are those that it was made for. A4: a plan runs only if making it again gives the same steps, no far greater loss of keys,
+// their slots are those that it was made for. A4: a plan runs only if making it again gives the same steps, at most a tenth more lost keys,
 // and no further risk. A5: a step that cannot be proved harmless has a risk that says what it can do.
 //
 // A Plan belongs to one goroutine at a time. The package must not know HTTP.
@@ -45,13 +45,14 @@ type Request struct {
 	Force    string `json:"force,omitempty"`   // "yes": keys move although the plan has Remedies
 	Name     string `json:"name,omitempty"`    // name of the setting that is to be changed
 	Value    string `json:"value,omitempty"`
+	Like     string `json:"like,omitempty"`   // without Node: the setting changes only where it has the same value as on this node
 	Prefix   string `json:"prefix,omitempty"` // prefix of the keys that are to be deleted, escaped
 	Database int    `json:"database,omitempty"`
 }
 
 // ForLog returns the request without secrets.
 func (r Request) ForLog() Request {
-	if reach.Secret(r.Name) {
+	if reach.Secret(r.Name) && r.Value != "" {
 		r.Value = hidden
 	}
 	return r
@@ -79,7 +80,8 @@ type Plan struct {
 	Steps   []text.Phrase `json:"steps"`
 	Changes []text.Phrase `json:"changes,omitempty"` // what the manager's step does, in detail
 	Risks   []text.Phrase `json:"risks,omitempty"`
-	DryRun  string        `json:"dryRun,omitempty"` // output of the manager
+	DryRun  string        `json:"dryRun,omitempty"`  // output of the manager
+	Counted bool          `json:"counted,omitempty"` // the risks have key counts that may become a tenth worse
 
 	// Remedies are for risks that keep keys from moving without Request.Force. Refused says that nothing else is left to do.
 	Remedies []text.Phrase `json:"remedies,omitempty"`
@@ -127,6 +129,7 @@ func Prepare(ctx context.Context, scene Scene, r Request) (*Plan, error) {
 	if err := prepare(); err != nil {
 		return nil, err
 	}
+	p.Counted = slices.ContainsFunc(p.counts, func(c plan.Count) bool { return c.Lost || c.Remain })
 	switch {
 	case p.withoutFile == nil:
 	case r.Action == "setting":
@@ -157,7 +160,7 @@ func (p *Plan) Outdated() bool {
 }
 
 // Recheck makes the plan again. It returns an error if that fails, is refused, has other steps, or finds a risk that the plan does not
-// name. Risks are compared by kind, and key counts by their order of magnitude, because numbers change all the time.
+// name. Risks are compared by kind, and key counts with a tolerance, because numbers change all the time.
 func (p *Plan) Recheck(ctx context.Context) error {
 	now, err := Prepare(ctx, p.scene, p.request)
 	if ctx.Err() != nil { // the plan lacks the risks that the canceled queries would have shown
@@ -177,7 +180,7 @@ func (p *Plan) Recheck(ctx context.Context) error {
 		return text.Say("error.outdated")
 	}
 	for _, count := range now.counts {
-		if at := slices.IndexFunc(p.counts, count.FarWorseThan); at >= 0 {
+		if at := slices.IndexFunc(p.counts, count.WorseThan); at >= 0 {
 			return text.Say("error.recount", p.counts[at].Keys, count.Keys)
 		}
 	}
@@ -236,10 +239,11 @@ func (p *planner) found(findings ...plan.Finding) {
 	}
 }
 
-// counted notes the number of keys that an action deletes, for Recheck, and returns it.
-func (p *planner) counted(owner string, keys int64) int64 {
-	p.counts = append(p.counts, plan.Count{Owner: owner, Keys: keys, Lost: true})
-	return keys
+// counted notes the number of keys that an action deletes, for Recheck.
+func (p *planner) counted(owner string, keys int64) plan.Count {
+	count := plan.Count{Owner: owner, Keys: keys, Lost: true}
+	p.counts = append(p.counts, count)
+	return count
 }
 
 // send adds a step that sends commands to one server, one after the other.
@@ -279,7 +283,11 @@ func (p *planner) maybeRewrite(address string, hasFile bool, login client.Dialer
 		p.withoutFile = append(p.withoutFile, address)
 		return
 	}
-	p.step(text.Say("step.rewrite", address), func(ctx context.Context, _ Progress) error {
+	says := text.Say("step.rewrite", address)
+	if slices.ContainsFunc(p.Steps, func(step text.Phrase) bool { return step.Key == says.Key }) { // the explanation is given once
+		says = text.Say("step.rewrite.too", address)
+	}
+	p.step(says, func(ctx context.Context, _ Progress) error {
 		if _, err := reach.Once(ctx, address, login, "CONFIG", "REWRITE"); err != nil {
 			p.unsaved = append(p.unsaved, err)
 		}
@@ -324,6 +332,9 @@ func (p *planner) node(address string) (*survey.Node, error) {
 func (p *planner) group() (*survey.Group, error) {
 	if g := p.overview.Group(p.Group); g != nil {
 		return g, nil
+	}
+	if n := p.overview.Node(p.Group); n != nil && n.Master != "" { // a group without Sentinels is named after its master
+		return nil, text.Say("error.demoted", n.Address, n.Master)
 	}
 	return nil, text.Say("error.node", p.Group)
 }

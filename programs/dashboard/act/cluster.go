@@ -51,6 +51,9 @@ func (p *planner) manage(says text.Phrase, op admin.Operation) error {
 	} else if failure, failed := errors.AsType[*admin.Failure](err); failed && !failure.Repairable {
 		return text.Say("error.manager", failure.Reason)
 	}
+	if err := p.checkTargets(changes); err != nil {
+		return err
+	}
 	p.found(findings...)
 	p.describe(changes)
 	p.DryRun = Condense(out.String())
@@ -70,6 +73,19 @@ func (p *planner) manage(says text.Phrase, op admin.Operation) error {
 		}
 		return outcome
 	})
+	return nil
+}
+
+// checkTargets returns an error if slots would migrate to a master that commits no writes. Force cannot make it accept their keys.
+func (p *planner) checkTargets(changes []admin.Change) error {
+	if p.Action == "repair" { // an open slot keeps a group broken until the repair has closed it
+		return nil
+	}
+	for _, c := range changes {
+		if c.Kind == admin.Migrate && p.server(c.To).Group.Broken() {
+			return text.Say("error.target.group", c.To, p.server(c.To).Group.Reason)
+		}
+	}
 	return nil
 }
 

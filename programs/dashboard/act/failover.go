@@ -204,7 +204,7 @@ func (p *planner) failoverBySentinel(g *survey.Group) error {
 	asked := sentinels[0]
 	host, port, err := topology.AskMaster(p.at(p.ctx, asked), watchedName(g))
 	if err != nil {
-		return err
+		return p.explainSentinelError(asked, err)
 	}
 	for _, address := range append([]string{g.Master}, g.Replicas...) { // Sentinels send CONFIG REWRITE themselves
 		if n := p.overview.Node(address); n.State == survey.Answers && !n.HasFile {
@@ -218,6 +218,14 @@ func (p *planner) failoverBySentinel(g *survey.Group) error {
 	p.step(text.Say("step.sentinel.failover", asked, g.Master), func(ctx context.Context, _ Progress) error { return within(ctx).Order() })
 	p.await(text.Say("step.await.switch"), func(ctx context.Context) (bool, error) { return within(ctx).Done() })
 	return nil
+}
+
+// explainSentinelError says why a Sentinel rejects a login that the servers accept. Other errors stay as they are.
+func (p *planner) explainSentinelError(address string, err error) error {
+	if client.IsReply(err, "WRONGPASS") {
+		return text.Say("error.sentinel.user", address, p.Login.User)
+	}
+	return err
 }
 
 // currentMaster returns the master of a group according to the Sentinel with the highest epoch; without one, the overview's. The overview

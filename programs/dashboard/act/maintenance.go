@@ -3,16 +3,10 @@ package act
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
+	"math"
 	"slices"
 	"time"
 
-	"kvorum/admin"
-	"kvorum/admin/plan"
-	"kvorum/admin/reach"
-	"kvorum/admin/survey"
 	"kvorum/admin/text"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
@@ -50,67 +44,6 @@ func (p *planner) save() error {
 	return nil
 }
 
-// backup saves the data of all masters in a new directory of the machine on which the dashboard runs.
-func (p *planner) backup() error {
-	if p.BackupDir == "" {
-		return text.Say("error.backups")
-	}
-	if len(p.overview.Groups) == 0 {
-		return text.Say("error.nobody")
-	}
-	if err := p.checkAdministrator(); err != nil { // the directory is made before a server could refuse
-		return err
-	}
-	dir := filepath.Join(p.BackupDir, time.Now().UTC().Format("2006-01-02T15-04-05.000Z"))
-	p.step(text.Say("step.folder", dir), func(context.Context, Progress) error { return os.Mkdir(dir, 0o700) })
-	masters := map[*survey.Group]*survey.Node{}
-	for _, g := range p.overview.Groups {
-		masters[g] = p.currentMaster(p.ctx, g)
-	}
-	for _, g := range p.overview.Holders() {
-		if master := masters[g]; master.State == survey.Silent {
-			return text.Say("error.silent", master.Address, master.Reason)
-		}
-	}
-	if err := p.coverAllKeys(); err != nil {
-		return err
-	}
-	if p.overview.Cluster {
-		entry, err := p.entry(nil)
-		if err != nil {
-			return err
-		}
-		// There is no dry run, because the manager's would want a directory that exists.
-		p.step(text.Say("step.backup.cluster", len(p.overview.Groups)), func(ctx context.Context, progress Progress) error {
-			if _, err := admin.Run(ctx, admin.Backup{Node: entry, Dir: dir}, p.adminOptions(progress)); err != nil {
-				return text.Say("error.failed")
-			}
-			return nil
-		})
-		return nil
-	}
-	for _, g := range p.overview.Holders() {
-		master := masters[g]
-		if p.overview.Unrouted(g) {
-			p.risk("risk.unrouted", master.Address)
-		}
-		for _, address := range p.answering(g.Replicas) {
-			if plan.HasLastCopy(p.server(master.Address), p.server(address)) {
-				p.risk("risk.backup.empty", master.Address, address)
-			}
-		}
-		host, port := reach.Split(master.Address)
-		file := fmt.Sprintf("%s-%s.rdb", host, port)
-		p.step(text.Say("step.backup", master.Address, file), func(ctx context.Context, progress Progress) error {
-			if p.currentMaster(ctx, g) != master {
-				return text.Say("error.outdated")
-			}
-			return admin.SaveData(ctx, master.Address, filepath.Join(dir, file), p.adminOptions(progress))
-		})
-	}
-	return nil
-}
-
 // coverAllKeys returns an error if an action on all keys would miss some, and adds a risk if it may.
 func (p *planner) coverAllKeys() error {
 	for _, address := range p.overview.Unknown() {
@@ -138,13 +71,15 @@ func (p *planner) purge() error {
 	counting, cancel := context.WithTimeout(p.ctx, countMax)
 	defer cancel()
 	count, err := store.Count(counting, prefix)
+	allowed := int64(math.MaxInt64) // keys that the steps may still delete
 	switch {
 	case errors.Is(counting.Err(), context.DeadlineExceeded) && err != nil && !client.IsReply(err):
-		p.risk("risk.purge.least", p.counted(prefix, count))
+		p.risk("risk.purge.least", count)
 	case err != nil:
 		return err
 	default:
-		p.risk("risk.purge", p.counted(prefix, count))
+		p.risk("risk.purge", count)
+		allowed = count + p.counted(prefix, count).Tolerance()
 	}
 	if slices.ContainsFunc(p.ownLines(nil), func(n nodetable.Node) bool { return len(n.Migrating)+len(n.Importing) > 0 }) {
 		p.risk("risk.purge.open")
@@ -154,7 +89,8 @@ func (p *planner) purge() error {
 			if p.currentMaster(ctx, g).Address != g.Master { // a former master accepts the deletions, and then gets the keys again
 				return text.Say("error.outdated")
 			}
-			deleted, err := store.Purge(ctx, g.Master, prefix)
+			deleted, err := store.Purge(ctx, g.Master, prefix, allowed)
+			allowed -= deleted
 			progress.Step(text.Say("step.purged", deleted))
 			return err
 		})

@@ -39,7 +39,11 @@ func (p *planner) add() error {
 		if err := p.checkReachable(address, entry); err != nil {
 			return err
 		}
-		return p.manage(text.Say("step.add.master", address), admin.AddNode{Node: entry, New: address})
+		says := text.Say("step.add.master", address)
+		if needed := p.server(address).Settings.MinSyncReplicas; needed > 0 {
+			says = text.Say("step.add.master.sync", address, needed)
+		}
+		return p.manage(says, admin.AddNode{Node: entry, New: address})
 	}
 	g, err := p.group()
 	switch {
@@ -105,7 +109,7 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	}
 	p.risk("risk.resync", address)
 	if info.Keys() > 0 {
-		p.risk("risk.replace", address, p.counted(address, info.Keys()))
+		p.risk("risk.replace", address, p.counted(address, info.Keys()).Keys)
 	}
 	// INFO lacks the replicas whose link is down.
 	replicas := slices.DeleteFunc(p.overview.ReplicasOf(address), func(replica string) bool { return replica == g.Master })
@@ -181,7 +185,7 @@ func (p *planner) addSentinel(g *survey.Group, address string) error {
 		return text.Say("error.sentinels")
 	}
 	if _, err := reach.Once(p.ctx, address, p.Login, "SENTINEL", "MASTERS"); err != nil {
-		return err
+		return p.explainSentinelError(address, err)
 	}
 	master := p.addressFor(address, g.Master)
 	if err := p.checkReachable(address, master); err != nil {
@@ -193,7 +197,7 @@ func (p *planner) addSentinel(g *survey.Group, address string) error {
 	if len(others) > 0 {
 		v, err := reach.Once(p.ctx, others[0], p.Login, "SENTINEL", "MASTER", name)
 		if err != nil {
-			return err
+			return p.explainSentinelError(others[0], err)
 		}
 		for _, setting := range []string{"down-after-milliseconds", "failover-timeout", "parallel-syncs"} {
 			commands = append(commands, []string{"SENTINEL", "SET", name, setting, client.Fields(v)[setting]})

@@ -10,6 +10,7 @@ import (
 	"kvorum/admin/reach"
 	"kvorum/admin/survey"
 	"kvorum/admin/text"
+	"kvorum/base/num"
 	"kvorum/client"
 )
 
@@ -37,6 +38,9 @@ func (p *planner) setting() error {
 	if err := cmp.Or(errs...); err != nil {
 		return err
 	}
+	if targets, err = p.alike(targets); err != nil {
+		return err
+	}
 	if outside, ok := p.mayShare(name, targets); ok {
 		p.share(name, targets, outside)
 		p.risksOfSetting(name, targets)
@@ -52,6 +56,19 @@ func (p *planner) setting() error {
 	p.risksOfOverrides(name)
 	p.riskOfSharedEntry(name, targets)
 	return nil
+}
+
+// alike returns the targets that have the same value as the node Like, or all of them if the request names none.
+func (p *planner) alike(targets []target) ([]target, error) {
+	if p.Like == "" || p.Node != "" {
+		return targets, nil
+	}
+	at := slices.IndexFunc(targets, func(t target) bool { return t.Address == p.Like })
+	if at < 0 {
+		return nil, text.Say("error.nobody")
+	}
+	old := targets[at].old
+	return slices.DeleteFunc(targets, func(t target) bool { return t.old != old }), nil
 }
 
 // loginAfter returns the login that works once a setting has its new value: requirepass is the password of the default user.
@@ -166,10 +183,13 @@ func validate(c *reach.Conn, name, value string) error {
 // set adds the step that changes the setting on one server. withOthers says that the other servers get the same value.
 func (p *planner) set(t target, name string, withOthers bool) {
 	old := t.old
-	if reach.Secret(name) {
+	if reach.Secret(name) && old != "" {
 		old = hidden
 	}
 	says := text.Say("step.set", t.Address, name, old, p.Request.ForLog().Value)
+	if p.Value == "" {
+		says = text.Say("step.unset", t.Address, name, old)
+	}
 	commands := [][]string{{"CONFIG", "SET", name, p.Value}}
 	// Without masterauth, replication would go on until a link breaks, and then never resume. Masters need it after a failover.
 	if name == "requirepass" && withOthers && (t.masterUser == "" || t.masterUser == "default") {
@@ -195,11 +215,26 @@ func (p *planner) risksOfSetting(name string, targets []target) {
 		p.found(findings...)
 	case plan.IsLimit(name):
 		for _, t := range targets {
-			p.found(plan.Limit(name, p.Value, p.server(t.Address), p.server(cmp.Or(t.Master, t.Address)), p.Node != "")...)
+			p.found(plan.Limit(name, p.Value, p.server(t.Address), p.server(cmp.Or(t.Master, t.Address)), p.Node != "" || p.Like != "")...)
 		}
+		p.riskOfLowerLimit(name, targets)
 	case name == "appendfsync", reach.Harmless(name):
 	default:
 		p.risk("risk.unjudged", name)
+	}
+}
+
+// riskOfLowerLimit names the servers whose limit of memory or clients becomes lower, even if they have not reached the new one.
+func (p *planner) riskOfLowerLimit(name string, targets []target) {
+	limit, _ := num.ParseMemory([]byte(p.Value)) // the servers have validated the value
+	var lowered []string
+	for _, t := range targets {
+		if old, _ := num.ParseMemory([]byte(t.old)); limit > 0 && limit < old {
+			lowered = append(lowered, t.Address)
+		}
+	}
+	if lowered != nil && (name == "maxmemory" || name == "maxclients") {
+		p.risk("risk.lowered", name, strings.Join(lowered, ", "))
 	}
 }
 

@@ -116,7 +116,11 @@ func (p *planner) share(name string, targets, outside []target) {
 	if reach.Secret(name) {
 		master.old = hidden
 	}
-	p.step(text.Say("step.shared", name, p.Request.ForLog().Value, master.old, master.Address), func(ctx context.Context, progress Progress) error {
+	says := text.Say("step.shared", name, p.Request.ForLog().Value, master.old, master.Address)
+	if p.Value == "" {
+		says = text.Say("step.shared.unset", name, master.old, master.Address)
+	}
+	p.step(says, func(ctx context.Context, progress Progress) error {
 		d, err := p.openShared(ctx, targets)
 		if err != nil {
 			return err

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"strconv"
 
 	"kvorum/admin/reach"
 	"kvorum/admin/text"
 	"kvorum/base/num"
 	"kvorum/client"
+	"kvorum/resp"
 )
 
 // Change is what a person does to a key.
@@ -55,6 +57,7 @@ func (s Store) Change(ctx context.Context, change Change) (Place, error) {
 	place := change.Place
 	err := s.withKey(ctx, change.Place, func(c keyConn) (err error) {
 		e := &edit{c, change, name, value}
+		place.Key = text.Escape(c.key) // as a search has it, however it was typed
 		switch change.Do {
 		case "delete":
 			_, err = c.about("UNLINK")
@@ -73,10 +76,21 @@ func (s Store) Change(ctx context.Context, change Change) (Place, error) {
 		default:
 			err = text.Say("error.unknown", change.Do)
 		}
-		return err
+		return unanswered(err)
 	})
 	return place, err
 }
+
+// unanswered turns the silence of a server that has been sent a request into an error that says so: the request may have been executed.
+func unanswered(err error) error {
+	if silence, ok := errors.AsType[*reach.Silence](err); ok {
+		return text.Say(ResultUnknown, silence.Address, silence.Reason)
+	}
+	return err
+}
+
+// ResultUnknown is the key of the error of a change that may have been made.
+const ResultUnknown = "error.unanswered"
 
 // wantOne sends a command about the key, and returns the sentence with the key otherwise if the reply is 0.
 func (e *edit) wantOne(otherwise, command string, rest ...string) error {
@@ -165,33 +179,34 @@ func (e *edit) set() error {
 	case err != nil:
 		return err
 	case e.Type == "set":
-		return e.replaceMember("SISMEMBER", old, []string{"SADD", e.key, e.value}, []string{"SREM", e.key, old})
+		return e.replaceMember("SISMEMBER", "ask.merge", old, []string{"SADD", e.key, e.value}, []string{"SREM", e.key, old})
 	case e.Type == "zset":
 		if _, ok := num.ParseFloat([]byte(e.Score)); !ok { // ZADD would fail, and ZREM would still remove the old member
 			return text.Say("error.number", e.Score)
 		}
-		return e.replaceMember("ZSCORE", old, []string{"ZADD", e.key, e.Score, e.value}, []string{"ZREM", e.key, old})
+		return e.replaceMember("ZSCORE", "ask.member", old, []string{"ZADD", e.key, e.Score, e.value}, []string{"ZREM", e.key, old})
 	}
 	return text.Say("error.unknown", e.Type)
 }
 
-// replaceMember adds before it removes: a key without members would lose its TTL.
-func (e *edit) replaceMember(ask, old string, add, remove []string) error {
+// replaceMember adds before it removes: a key without members would lose its TTL. question is asked if the new member exists.
+func (e *edit) replaceMember(ask, question, old string, add, remove []string) error {
 	writes := [][]string{add, remove}
 	if old == e.value {
 		writes = writes[:1]
 	}
+	isMember := func(v resp.Value) bool { return !v.Null && (v.Type != ':' || v.Int != 0) }
 	return e.guarded(func() error {
 		v, err := e.about(ask, old)
-		if err == nil && (v.Null || v.Type == ':' && v.Int == 0) {
+		if err == nil && !isMember(v) {
 			return text.Say("error.changed")
 		}
-		if err != nil || e.Type != "zset" || old == e.value || e.Confirmed == "ask.member" {
+		if err != nil || old == e.value || e.Confirmed == question {
 			return err
 		}
 		v, err = e.about(ask, e.value)
-		if err == nil && !v.Null {
-			return text.Say("ask.member")
+		if err == nil && isMember(v) {
+			return text.Say(question)
 		}
 		return err
 	}, writes...)

@@ -52,42 +52,11 @@ var (
 		"multi", "exec", "discard", "watch", "unwatch", "select", "auth", "hello", "reset", "quit", "asking", "readonly", "readwrite", "monitor",
 		"subscribe", "psubscribe", "ssubscribe", "sync", "psync", "replconf", "client|reply", "client|tracking", "client|setname", "script|debug",
 	}
-	// grave lists commands that need a confirmation.
-	grave = []string{
-		"flushall", "flushdb", "swapdb", "shutdown", "debug", "keys", "replicaof", "slaveof", "failover", "cluster|reset", "cluster|flushslots",
-		"cluster|failover", "cluster|forget", "cluster|delslots", "cluster|delslotsrange", "function|flush", "client|pause", "client|kill",
-		"cluster|setslot", "cluster|replicate", "cluster|addslots", "cluster|addslotsrange", "cluster|meet", "cluster|bumpepoch",
-		"cluster|set-config-epoch", "cluster|migrateslots", "cluster|cancelslotmigrations", "cluster|syncslots", "cluster|flushslot", "trimslots",
-		"acl|setuser", "acl|deluser", "acl|load", "script|flush", "function|restore", "function|delete", "module|load", "module|loadex", "module|unload",
-		"syncgroup|forget", "syncgroup|leave", "syncgroup|salvage", "shared|merge", "shared|reset",
-		"sentinel|monitor", "sentinel|remove", "sentinel|failover", "sentinel|reset", "sentinel|set", "sentinel|simulate-failure",
-	}
 	// ofDatabase lists commands without keys that apply to the selected database.
 	ofDatabase = []string{"flushdb", "dbsize", "keys", "scan", "randomkey"}
 	// once lists commands without keys that go to one master, not to each.
 	once = []string{"publish", "spublish", "eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"}
 )
-
-// isGrave reports whether a command needs a confirmation. It goes by the words, because the table of commands lacks those of Sentinels
-// and of other servers.
-func isGrave(words []string) bool {
-	word := func(i int) string { return strings.ToLower(words[min(i, len(words)-1)]) }
-	switch name := word(0) + "|" + word(1); name {
-	case "config|set":
-		for i := 2; i < len(words); i += 2 {
-			if !reach.Harmless(word(i)) {
-				return true
-			}
-		}
-		return false
-	case "sentinel|config":
-		return word(2) == "set"
-	case "cluster|migration":
-		return word(2) != "status"
-	default:
-		return slices.Contains(grave, word(0)) || slices.Contains(grave, name)
-	}
-}
 
 // Line is a line of the console.
 type Line struct {
@@ -125,6 +94,9 @@ const answersBytesMax = 1 << 20
 // memory than text.
 const consoleTimes = 6
 
+// consoleWaitMax is how long a command may block or run. The person can stop waiting earlier, which closes the connection.
+const consoleWaitMax = time.Hour
+
 // Run sends a line to one node; or else to the master of its keys, or to all masters if it has no keys.
 func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 	words, ok := quote.Words(l.Text)
@@ -132,7 +104,7 @@ func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 		return nil, text.Say("error.quotes")
 	}
 	if strings.EqualFold(words[0], "help") {
-		return []Answer{help(words[1:])}, nil
+		return help(words[1:])
 	}
 	name, keys := keysOf(words)
 	shown := strings.ToUpper(strings.ReplaceAll(name, "|", " "))
@@ -147,12 +119,22 @@ func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 		if name == "flushdb" {
 			shown += " (db" + strconv.Itoa(s.Database) + ")"
 		}
-		return nil, text.Say("ask.grave", shown, strings.Join(addresses, ", "))
+		question := "ask.grave"
+		if name == "keys" {
+			question = "ask.slow"
+		}
+		return nil, text.Say(question, shown, strings.Join(addresses, ", "))
 	}
+	// A silent server must not hold back the replies of the others for long.
+	spec := commands().Lookup([]byte(words[0]))
+	mayWait := len(addresses) == 1 || spec != nil && spec.MayBlock || name == "wait" || name == "waitaof"
 	answers, errs := make([]Answer, len(addresses)), make([]error, len(addresses))
 	reach.Each(len(addresses), func(i int) {
 		answers[i].Node = addresses[i]
 		errs[i] = s.at(ctx, addresses[i], func(c *reach.Conn, asking bool) error {
+			if mayWait {
+				c.SetTimeout(consoleWaitMax)
+			}
 			limit := answersBytesMax / len(addresses)
 			v, err := keyConn{Conn: c, asking: asking}.skim(reach.Budget{Total: consoleTimes * limit, Head: 2 * limit}, words...)
 			cut := errors.Is(err, reach.ErrTooLarge)
@@ -163,7 +145,7 @@ func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 			if l.Node != "" && client.IsReply(err, "MOVED ", "ASK ") {
 				return nil // the person wants this node's reply
 			}
-			return err
+			return unanswered(err)
 		})
 		if errs[i] != nil && !answers[i].Failed {
 			answers[i].Text, answers[i].Failed = text.Line(errs[i].Error()), true

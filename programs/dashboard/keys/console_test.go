@@ -3,6 +3,8 @@ package keys
 import (
 	"strings"
 	"testing"
+
+	"kvorum/admin/text"
 )
 
 // The log names every key and every setting of a line of the console, and no value.
@@ -18,10 +20,22 @@ func TestLogOfALineHasNamesAndNoValues(t *testing.T) {
 	}
 }
 
-func TestChangesOfTheTopologyNeedAConfirmation(t *testing.T) {
-	for line, want := range map[string]bool{"CLUSTER MIGRATION IMPORT 0 5": true, "cluster migration status all": false, "SENTINEL MONITOR m h 1 1": true} {
-		if isGrave(strings.Fields(line)) != want {
-			t.Errorf("%s: want %v", line, want)
+func TestDangerousCommandsNeedAConfirmation(t *testing.T) {
+	for want, lines := range map[bool][]string{
+		true: {
+			"CLUSTER MIGRATION IMPORT 0 5", "SENTINEL MONITOR m h 1 1", "CLUSTER SITE STANDBY", "cluster site active", "CLUSTER SITE TAKEOVER", "SHARED DETACH",
+			"CLUSTER AVOID 5", "CLUSTER NEWER-THAN-OURS", "FLUSHDB", "SWAPDB 0 1", "KEYS *", "SHUTDOWN", "DEBUG SLEEP 1", "FUNCTION FLUSH", "FUNCTION DELETE f",
+			"SCRIPT FLUSH", "TRIMSLOTS RANGES 1 0 0", "CONFIG SET loglevel notice MaxMemory 1", "SENTINEL CONFIG SET a b", "SYNCGROUP LEAVE", "CLIENT KILL ID 1",
+		},
+		false: {
+			"cluster migration status all", "CLUSTER SITE NODES", "CLUSTER NODES", "SENTINEL MASTERS", "INFO", "CONFIG", "CONFIG GET save", "CONFIG SET hz 10",
+			"SLOWLOG GET", "GET flushall", "DEL a", "SET a b", "EVAL x 0", "FUNCTION LIST", "MISTYPED",
+		},
+	} {
+		for _, line := range lines {
+			if isGrave(strings.Fields(line)) != want {
+				t.Errorf("%s: want %v", line, want)
+			}
 		}
 	}
 }
@@ -47,10 +61,13 @@ func TestCompletion(t *testing.T) {
 }
 
 func TestHelp(t *testing.T) {
-	for topic, want := range map[string]string{"": "@hash", "hget": "HGET key field\n", "config": "CONFIG REWRITE\n", "@hash": "HLEN key\n", "nothing": "no help"} {
+	for topic, want := range map[string]string{"": "@hash", "hget": "HGET key field\n", "config": "CONFIG REWRITE\n", "@hash": "HLEN key\n"} {
 		answers, err := Store{}.Run(t.Context(), Line{Text: "help " + topic})
 		if err != nil || !strings.Contains(answers[0].Text, want) {
 			t.Errorf("HELP %s gives %v, %v", topic, answers, err)
 		}
+	}
+	if _, err := (Store{}).Run(t.Context(), Line{Text: "help nothing"}); err == nil || text.Of(err).Key != "error.help" {
+		t.Errorf("HELP of an unknown command gives %v", err)
 	}
 }

@@ -51,10 +51,10 @@ func Complete(line string) (c Completion) {
 }
 
 // help answers HELP, HELP COMMAND and HELP @GROUP.
-func help(words []string) Answer {
+func help(words []string) ([]Answer, error) {
 	g := commandGuide()
 	if len(words) == 0 {
-		return Answer{Text: "HELP <command>\nHELP " + strings.Join(g.Groups(""), " | ")}
+		return []Answer{{Text: "HELP <command>\nHELP " + strings.Join(g.Groups(""), " | ")}}, nil
 	}
 	topic := strings.ToUpper(strings.Join(words, " "))
 	var b strings.Builder
@@ -65,7 +65,7 @@ func help(words []string) Answer {
 		}
 	}
 	if b.Len() == 0 {
-		return Answer{Text: text.Say("error.help", topic).Error(), Failed: true}
+		return nil, text.Say("error.help", topic)
 	}
-	return Answer{Text: strings.TrimSpace(b.String())}
+	return []Answer{{Text: strings.TrimSpace(b.String())}}, nil
 }

@@ -33,6 +33,9 @@ const copiedBytesMax = 16 << 20
 // rename gives the key of an edit its new name, and returns its new place.
 func (s Store) rename(ctx context.Context, e *edit) (Place, error) {
 	to := Place{Key: text.Escape(e.name), Group: e.Group}
+	if e.name == "" {
+		return to, text.Say("error.nameless")
+	}
 	group, elsewhere, err := s.destination(ctx, e)
 	if err != nil {
 		return to, err
@@ -148,7 +151,7 @@ func (c keyConn) dump() (payload string, ttlMs int64, err error) {
 		return "", 0, err
 	}
 	tooLarge := text.Say("error.rename.large", copiedBytesMax>>20)
-	if v, _ := c.send("MEMORY", "USAGE", c.key); v.Int > copiedBytesMax { // without an answer, the budget below is the only limit
+	if v, _ := c.send(usageCommand(c.key)...); v.Int > copiedBytesMax { // without an answer, the budget below is the only limit
 		return "", 0, tooLarge
 	}
 	v, err := c.skim(reach.Budget{Total: copiedBytesMax, Head: math.MaxInt}, "DUMP", c.key)

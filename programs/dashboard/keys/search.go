@@ -39,7 +39,7 @@ var (
 // Query asks for the next slice of a search.
 type Query struct {
 	Mode    string `json:"mode"`    // list, tree or largest
-	Pattern string `json:"pattern"` // pattern of SCAN, with \xHH for any byte; a pattern without * ? [ is a prefix
+	Pattern string `json:"pattern"` // as typed: see patternOf
 	Type    string `json:"type"`    // "" for all types
 	Prefix  string `json:"folder"`  // tree: the escaped prefix whose parts are wanted
 	// Cursors has the places from the slice before, by group; nil begins a search.
@@ -59,8 +59,8 @@ type Found struct {
 	Type  string `json:"type,omitempty"`
 	Size  int64  `json:"size,omitempty"` // bytes of memory for the largest keys, requests for hot keys
 
-	Memory int64 `json:"memory,omitempty"` // bytes of memory; 0 if the person may not ask
-	TTLMs  int64 `json:"ttl,omitempty"`    // 0 without a TTL
+	Usage
+	TTLMs int64 `json:"ttl,omitempty"` // 0 without a TTL
 }
 
 // Slice is what a part of a search has found.
@@ -71,6 +71,8 @@ type Slice struct {
 	Done     bool              `json:"done"`
 	Percent  int               `json:"percent"`
 	Missed   []text.Phrase     `json:"missed,omitempty"` // masters that are left out, and why
+	// Selection is the escaped prefix that the keys of the search have, and no others; "" if no prefix selects just these.
+	Selection string `json:"selection"`
 }
 
 // search is a slice that is being made.
@@ -99,12 +101,15 @@ func (s Store) Search(ctx context.Context, q Query) (*Slice, error) {
 		return nil, text.Say("error.unknown", q.Mode)
 	}
 	w := &search{Store: s, Query: q, parent: parent, end: time.Now().Add(sliceTime), slice: Slice{Prefixes: map[string]int{}, Cursors: map[string]Cursor{}}}
-	w.match = []string{"MATCH", patternOf(q.Pattern)}
+	typed := patternOf(q.Pattern)
+	w.match = []string{"MATCH", typed.glob}
 	if q.Pattern == "" {
 		w.match[1] = startingWith(parent)
 	}
 	if q.Type != "" {
 		w.match = append(w.match, "TYPE", q.Type)
+	} else {
+		w.slice.Selection = text.Escape(typed.within(parent))
 	}
 	groups := s.Overview.Holders()
 	if len(groups) == 0 {
@@ -173,30 +178,15 @@ func (w *search) take(c *reach.Conn, group string, names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	var questions [][]string
-	for _, name := range names {
-		questions = append(questions, []string{"TYPE", name}, []string{"MEMORY", "USAGE", name}, []string{"PTTL", name})
-	}
-	replies, err := c.Batch(questions...)
+	found, err := w.describe(c, group, names)
 	if err != nil {
 		return err
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for i, name := range names {
-		own := replies[i*len(replies)/len(names):]
-		if own[0].IsError() && strings.HasPrefix(string(own[0].Str), "NOPERM") && strings.Contains(string(own[0].Str), "key") {
-			continue // SCAN also names keys that the person may not read
-		}
-		f := Found{Name: text.Escape(text.Head(name, nameBytesMax)), Group: group, Memory: own[1].Int, TTLMs: max(own[2].Int, 0)}
-		if !own[0].IsError() {
-			f.Type = text.Line(string(own[0].Str))
-		}
+	for _, f := range found {
 		if w.Mode == "largest" {
-			if err := c.Failed(own[1]); client.IsReply(err, "NOPERM", "ERR") {
-				return err
-			}
-			f.Size = own[1].Int
+			f.Size = f.Memory
 		}
 		w.slice.Keys = append(w.slice.Keys, f)
 		w.bytes += len(f.Name)
@@ -205,6 +195,38 @@ func (w *search) take(c *reach.Conn, group string, names []string) error {
 		w.slice.Keys = largest(w.slice.Keys)
 	}
 	return nil
+}
+
+// describe returns the type, the size and the TTL of those of some keys that the person may read.
+func (w *search) describe(c *reach.Conn, group string, names []string) ([]Found, error) {
+	var questions [][]string
+	for _, name := range names {
+		questions = append(questions, []string{"TYPE", name}, []string{"MEMORY", "USAGE", name}, []string{"PTTL", name})
+	}
+	replies, err := c.Batch(questions...)
+	if err != nil {
+		return nil, err
+	}
+	found := make([]Found, 0, len(names)) // sampled points into it
+	var sampled []measured
+	for i, name := range names {
+		own := replies[i*len(replies)/len(names):]
+		if own[0].IsError() && strings.HasPrefix(string(own[0].Str), "NOPERM") && strings.Contains(string(own[0].Str), "key") {
+			continue // SCAN also names keys that the person may not read
+		}
+		if err := c.Failed(own[1]); w.Mode == "largest" && client.IsReply(err, "NOPERM", "ERR") {
+			return nil, err
+		}
+		f := Found{Name: text.Escape(text.Head(name, nameBytesMax)), Group: group, Usage: Usage{Memory: own[1].Int}, TTLMs: max(own[2].Int, 0)}
+		if !own[0].IsError() {
+			f.Type = text.Line(string(own[0].Str))
+		}
+		found = append(found, f)
+		if f.Memory > 0 && f.Type != "string" {
+			sampled = append(sampled, measured{Found: &found[len(found)-1], key: name})
+		}
+	}
+	return found, measure(c, sampled)
 }
 
 func largest(list []Found) []Found {
@@ -247,35 +269,6 @@ func scan(c *reach.Conn, b reach.Budget, cursor string, options []string) (names
 	return names, next, nil
 }
 
-// startingWith returns the pattern of all names that begin with some bytes.
-func startingWith(prefix string) string {
-	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]`, `\]`).Replace(prefix) + "*"
-}
-
-// patternOf returns the pattern for SCAN of what a person has typed.
-func patternOf(typed string) string {
-	var b strings.Builder
-	wild := false
-	for i := 0; i < len(typed); i++ {
-		b.WriteByte(typed[i])
-		if typed[i] != '\\' {
-			wild = wild || strings.IndexByte("*?[", typed[i]) >= 0
-		} else if c, ok := text.HexByte(typed[i+1:]); ok {
-			b.WriteByte(c)
-			i += len("xHH")
-		} else if i+1 < len(typed) {
-			i++
-			b.WriteByte(typed[i])
-		} else {
-			b.WriteByte('\\')
-		}
-	}
-	if !wild {
-		b.WriteByte('*')
-	}
-	return b.String()
-}
-
 // eachBatch calls work with the keys of one master that begin with a prefix, a few at a time.
 func (s Store) eachBatch(ctx context.Context, address, prefix string, b reach.Budget, work func(c *reach.Conn, names []string) error) error {
 	c, err := s.dial(ctx, address)
@@ -306,22 +299,37 @@ func (s Store) Count(ctx context.Context, prefix string) (int64, error) {
 	return count.Load(), cmp.Or(errs...)
 }
 
-// Purge deletes the keys of one master that begin with a prefix, and returns how many it has deleted.
-func (s Store) Purge(ctx context.Context, address, prefix string) (deleted int64, err error) {
+// Purge deletes the keys of one master that begin with a prefix, and returns how many it has deleted. It fails if there are more than limit.
+func (s Store) Purge(ctx context.Context, address, prefix string, limit int64) (deleted int64, err error) {
 	err = s.eachBatch(ctx, address, prefix, wholeNames, func(c *reach.Conn, names []string) error {
-		commands := make([][]string, len(names)) // the keys of one command would have to be in one slot
-		for i, name := range names {
-			commands[i] = []string{"UNLINK", name}
-		}
-		replies, err := c.Batch(commands...)
-		for i, reply := range replies {
-			deleted += reply.Int
-			if err == nil && !s.isMisplaced(address, names[i], reply) {
-				err = c.Failed(reply)
+		for len(names) > 0 {
+			if deleted == limit {
+				return text.Say("error.purge.more")
+			}
+			allowed := min(int64(len(names)), limit-deleted)
+			count, err := s.unlink(c, names[:allowed])
+			deleted, names = deleted+count, names[allowed:]
+			if err != nil {
+				return err
 			}
 		}
-		return err
+		return nil
 	})
+	return deleted, err
+}
+
+func (s Store) unlink(c *reach.Conn, names []string) (deleted int64, err error) {
+	commands := make([][]string, len(names)) // the keys of one command would have to be in one slot
+	for i, name := range names {
+		commands[i] = []string{"UNLINK", name}
+	}
+	replies, err := c.Batch(commands...)
+	for i, reply := range replies {
+		deleted += reply.Int
+		if err == nil && !s.isMisplaced(c.Address, names[i], reply) {
+			err = c.Failed(reply)
+		}
+	}
 	return deleted, err
 }
 

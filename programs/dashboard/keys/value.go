@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"kvorum/admin/reach"
@@ -60,9 +61,9 @@ type Page struct {
 	Type     string    `json:"type"`
 	TTLMs    int64     `json:"ttl"`    // time to live; -1 without a TTL
 	Length   int64     `json:"length"` // bytes of a string or of a JSON document, else elements
-	Memory   int64     `json:"memory"` // bytes of memory; 0 if the person may not ask
 	Elements []Element `json:"elements"`
 	Next     string    `json:"next"` // where the next page begins; "" if there is none
+	Usage
 
 	FieldTTLs   string          `json:"fieldTTLs,omitempty"`   // of a hash: "shown", "denied" by an ACL, or "" if the server has no TTLs on fields
 	Cardinality *uint64         `json:"cardinality,omitempty"` // estimate of a string that is a HyperLogLog
@@ -167,10 +168,10 @@ func (s Store) Read(ctx context.Context, p Place, from, match string) (page *Pag
 			return err
 		}
 		page.TTLMs = v.Int
-		if v, err = c.send("MEMORY", "USAGE", c.key); err != nil && !client.IsReply(err) {
+		if v, err = c.send(usageCommand(c.key)...); err != nil && !client.IsReply(err) {
 			return err
 		}
-		page.Memory = v.Int
+		page.Usage = Usage{Memory: v.Int, Estimated: isSampled(page.Type, 0)}
 		t, known := client.KeyTypeOf(page.Type)
 		if !known {
 			return nil // the type of a module: its TTL can be changed, and the key deleted
@@ -181,7 +182,7 @@ func (s Store) Read(ctx context.Context, p Place, from, match string) (page *Pag
 		if v, err = c.send(t.LengthFor(c.key)...); err != nil {
 			return err
 		}
-		page.Length = v.Int
+		page.Length, page.Estimated = v.Int, isSampled(page.Type, v.Int)
 		if err := page.read(c, from, match); err != nil {
 			return err
 		}
@@ -285,7 +286,7 @@ const scansMax = 500
 func (p *Page) readByScan(c keyConn, cursor, match string) error {
 	t, _ := client.KeyTypeOf(p.Type)
 	for range scansMax {
-		v, err := c.elements(t.Scan, cursor, "COUNT", strconv.Itoa(pageElements), "MATCH", patternOf(match))
+		v, err := c.elements(t.Scan, cursor, "COUNT", strconv.Itoa(pageElements), "MATCH", patternOf(match).glob)
 		if err != nil || len(v.Elems) < 2 {
 			return err
 		}
@@ -335,12 +336,29 @@ func (p *Page) readStream(c keyConn, from string) error {
 		if len(entry.Elems) < 2 {
 			continue
 		}
-		var lines []byte
-		for pairs := entry.Elems[1].Elems; len(pairs) >= 2 && len(lines) <= elementBytesMax; pairs = pairs[2:] {
-			value := p.elementDatum(&pairs[1])
-			lines = append(lines, text.Line(text.Head(string(pairs[0].Str), elementBytesMax))+": "+cmp.Or(value.Readable, value.Text)+"\n"...)
-		}
-		p.Elements = append(p.Elements, Element{Name: nameDatum(&entry.Elems[0]), Value: plainDatum(&resp.Value{Str: lines}, elementBytesMax)})
+		p.Elements = append(p.Elements, Element{Name: nameDatum(&entry.Elems[0]), Value: p.entryDatum(entry.Elems[1].Elems)})
 	}
 	return err
+}
+
+// entryDatum returns the fields of a stream entry as lines. It has a readable form if one of its values has.
+func (p *Page) entryDatum(pairs []resp.Value) Datum {
+	var raw, decoded []byte
+	var formats []string
+	for ; len(pairs) >= 2 && len(raw) <= elementBytesMax; pairs = pairs[2:] {
+		field, value := text.Line(text.Head(string(pairs[0].Str), elementBytesMax))+": ", p.elementDatum(&pairs[1])
+		raw = append(raw, field+value.Text+"\n"...)
+		decoded = append(decoded, field+cmp.Or(value.Readable, value.Text)+"\n"...)
+		if value.Format != "" && !slices.Contains(formats, value.Format) {
+			formats = append(formats, value.Format)
+		}
+	}
+	d := plainDatum(&resp.Value{Str: raw}, elementBytesMax)
+	if formats != nil {
+		d.Format, d.Readable = strings.Join(formats, " / "), text.Head(string(decoded), 2*elementBytesMax)
+		if d.Cut || len(d.Readable) < len(decoded) {
+			d.Readable += "\n…"
+		}
+	}
+	return d
 }

@@ -1,6 +1,6 @@
 // The dialog of an action: its form, then what it would do, then how far it is.
 import { h, redraw } from './dom.js';
-import { ask, live, pause } from './api.js';
+import { ask, live, pause, unreachable } from './api.js';
 import { button, check, choice, closeDialog, failure, field, form, openDialog, reportIfClosed, reveal } from './parts.js';
 import { t, phrase, whole } from './words.js';
 
@@ -17,14 +17,32 @@ const forms = {
     return [h('p.quiet', t('form.add')), field(t('column.address'), r, 'address', { required: true, placeholder: '10.0.0.4:6379' }),
       choice(t('column.role'), r, 'role', roles.map((role) => [role, t(`role.${role}`)])), r.role !== 'master' && choice(t('form.group'), r, 'group', groups())];
   },
-  move: (r) => [choice(t('form.from'), r, 'node', masters((n) => n.slotCount)), choice(t('form.to'), r, 'to', masters((n) => n.address !== r.node)),
-    field(t('form.slots'), r, 'slots', { type: 'number', min: 1, max: 16384, required: true })],
+  move(r) {
+    const from = choice(t('form.from'), r, 'node', masters((n) => n.slotCount));
+    r.to ??= masters((n) => n.address !== r.node)[0]?.[0];
+    return [from, choice(t('form.to'), r, 'to', masters()), field(t('form.slots'), r, 'slots', { type: 'number', min: 1, max: 16384, required: true })];
+  },
   balance: (r) => choice(t('form.by'), r, 'by', [['slots', t('slots')], ['keys', t('figure.keys')], ['bytes', t('figure.memory')], ['requests', t('figure.requests')]]),
   repair: (r) => [h('p.quiet', t('form.repair')), check(t('form.abandon'), r.abandon === 'yes', (on) => { r.abandon = on ? 'yes' : ''; }, 'abandon')],
   setting: (r) => [field(t('column.setting'), r, 'name', { required: true, placeholder: 'maxmemory' }), field(t('column.value'), r, 'value'),
-    choice(t('form.where'), r, 'node', [['', t('form.everywhere')], ...servers()])],
+    choice(t('form.where'), r, 'node', [['', r.like ? t('form.like', r.like) : t('form.everywhere')], ...servers()])],
   purge: (r) => field(t('form.prefix'), r, 'prefix', { required: true }),
 };
+
+// The fields of a request that mean a shard, and name it by the address of its master.
+const shardFields = { move: ['node', 'to'], add: ['group'] };
+
+// followFailovers keeps these fields at their shards. seen has the group that each field has named in an earlier picture.
+function followFailovers(request, seen) {
+  for (const name of shardFields[request.action] ?? []) {
+    const old = live.byAddress.get(request[name]);
+    const hasReplaced = (n) => n?.role === 'master' && (old?.master === n.address || (n.slotCount > 0 && !old?.slotCount));
+    const successor = seen[name]?.master === request[name] && seen[name]?.replicas.find((address) => hasReplaced(live.byAddress.get(address)));
+    if (successor) request[name] = successor;
+    const group = live.picture.groups.find((g) => g.master === request[name]);
+    if (group?.replicas.length) seen[name] = group; // during a failover, a master may be shown without its replicas for a moment
+  }
+}
 
 // The manager's own output is for those who know the command line, and for failures.
 const output = (text, open = false) => text && h('details', { open }, h('summary', t('job.output')),
@@ -39,8 +57,6 @@ function jobView(s) {
     h('div.buttons', job?.runs && button(t('stop'), () => { s.stop = true; poll(s).catch(() => {}); }), // watch repeats it, and shows errors
       button(t('close'), closeDialog, { class: 'main', mount: (e) => e.focus() })));
 }
-
-const unreachable = (error) => error?.key === 'error.network' || Boolean(error?.gateway);
 
 // poll asks how far an action is. It repeats a request to stop until one has arrived.
 async function poll(s) {
@@ -95,6 +111,10 @@ function begin(given, ended) {
     request.force = on ? 'yes' : undefined;
     return plan();
   };
+  const back = () => {
+    Object.assign(s, { plan: null, error: null });
+    request.force = undefined; // the risks that were accepted are those of this plan
+  };
   const run = attempt(async () => {
     try {
       s.id = (await ask('run', { id: s.plan.id })).id;
@@ -108,12 +128,16 @@ function begin(given, ended) {
     watch(s, own, ended);
   });
   const fields = forms[request.action];
+  const seen = {};
   if (!fields) plan();
   const own = openDialog(t(`action.${request.action}`), () => {
     if (s.runs) return jobView(s);
     const cancel = button(t('cancel'), closeDialog);
+    followFailovers(request, seen);
     if (!s.plan) {
-      return form(plan, fields?.(request), s.busy && h('progress', { 'aria-label': t('job.working') }), failure(s.error),
+      const inputs = fields?.(request);
+      followFailovers(request, seen); // the form has set its defaults
+      return form(plan, inputs, s.busy && h('progress', { 'aria-label': t('job.working') }), failure(s.error),
         h('div.buttons', cancel, h('button.main', t('plan.show'))));
     }
     // Once the request to run is sent, closing the dialog cancels nothing.
@@ -122,10 +146,12 @@ function begin(given, ended) {
     return h('div', { key: s.plan, tabindex: -1, mount: (e) => e.focus() }, h('p', t('plan.will')),
       h('ol.steps', s.plan.steps.map((step) => h('li', phrase(step)))),
       s.plan.changes && h('ul.steps.changes', s.plan.changes.map((change) => h('li', phrase(change)))),
-      s.plan.risks?.map((risk) => h('p.risk', phrase(risk))), s.plan.remedies?.map((remedy) => h('p', phrase(remedy))),
+      s.plan.risks?.map((risk) => h('p.risk', phrase(risk))), s.plan.counted && h('p.quiet', t('plan.counted')),
+      s.plan.remedies?.map((remedy) => h('p', phrase(remedy))),
       (s.plan.remedies || request.force) && check(t('form.force'), Boolean(request.force), force, 'force'),
       output(s.plan.dryRun, request.action === 'spread'), failure(s.error),
-      h('div.buttons', cancel, s.error ? button(t('plan.show'), plan, { class: 'main' }) : button(t('plan.run'), run, { class: s.plan.risks ? 'grave' : 'main', disabled: s.read !== s.plan || Boolean(s.plan.refused) })));
+      h('div.buttons', cancel, fields && button(t('plan.back'), back),
+        s.error ? button(t('plan.show'), plan, { class: 'main' }) : button(t('plan.run'), run, { class: s.plan.risks ? 'grave' : 'main', disabled: s.read !== s.plan || Boolean(s.plan.refused) })));
   });
 }
 

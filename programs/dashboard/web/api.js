@@ -4,20 +4,33 @@ import { redraw } from './dom.js';
 // Several dashboards may lie below different paths of one host.
 const stored = `session ${location.pathname}`;
 
+const searched = `pattern ${location.pathname}`;
+const ended = `ended ${location.pathname}`;
+
+// The session has ended just before this page was loaded, and not by logging out.
+const sessionEnded = Boolean(sessionStorage.getItem(ended));
+sessionStorage.removeItem(ended);
+
 export const live = {
   picture: null,
   byAddress: new Map(),
   lost: false, // the stream has broken, and the picture is old
   session: JSON.parse(sessionStorage.getItem(stored)), // {token, user}
-  asksLogin: false,
+  asksLogin: sessionEnded,
+  sessionEnded,
 };
 
 const headers = () => (live.session ? { 'Kvorum-Session': live.session.token } : {});
 
 function setSession(session) {
   live.session = session;
+  sessionStorage.removeItem(searched);
   if (session) sessionStorage.setItem(stored, JSON.stringify(session)); else sessionStorage.removeItem(stored);
 }
+
+// The pattern of the last search outlasts a reload, but not the session.
+export const lastPattern = () => sessionStorage.getItem(searched) ?? '';
+export const keepPattern = (pattern) => sessionStorage.setItem(searched, pattern);
 
 // ask returns the result of a request, or throws a phrase.
 export async function ask(name, body = {}, signal) {
@@ -35,6 +48,11 @@ export async function ask(name, body = {}, signal) {
   if (!response.ok) throw JSON.parse(text).error;
   return JSON.parse(text);
 }
+
+export const unreachable = (error) => error?.key === 'error.network' || Boolean(error?.gateway);
+
+// order is ask for a request that changes data. If its reply is lost, the request may have arrived all the same.
+export const order = (...request) => ask(...request).catch((error) => { throw unreachable(error) ? { key: 'error.uncertain' } : error; });
 
 // logIn and logOut load the page anew, so that nothing stays of what another user was allowed to see.
 export async function logIn(user, password) {
@@ -60,7 +78,7 @@ export async function follow() {
     try {
       const response = await fetch('api/stream', { headers: headers(), signal: end.signal });
       if (response.status === 401) {
-        if (live.session) { setSession(null); location.reload(); }
+        if (live.session) { setSession(null); sessionStorage.setItem(ended, 'yes'); location.reload(); }
         live.asksLogin = true;
         return;
       }

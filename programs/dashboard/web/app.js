@@ -16,6 +16,7 @@ const theme = () => localStorage.getItem('theme') ?? (dark.matches ? 'dark' : 'l
 const credentials = { user: '', password: '', error: null };
 
 const loginView = () => h('section.card.login', { 'aria-labelledby': 'login' }, h('h2', { id: 'login' }, t('login')), h('p.quiet', t('login.help')),
+  live.sessionEnded && h('p.risk', t('login.ended')),
   form(() => logIn(credentials.user, credentials.password).catch((error) => { credentials.error = error; }),
     field(t('column.user'), credentials, 'user', { autocomplete: 'username', placeholder: 'default', mount: (e) => e.focus() }),
     field(t('login.password'), credentials, 'password', { type: 'password', autocomplete: 'current-password' }),

@@ -1,6 +1,6 @@
 // The console. Its history is only in the memory of the page, because commands may have passwords.
 import { h, redraw } from './dom.js';
-import { ask, live } from './api.js';
+import { ask, live, order } from './api.js';
 import { askFor, button, choice, databaseField, failure, field, form } from './parts.js';
 import { t, phrase } from './words.js';
 
@@ -14,14 +14,15 @@ const history = [];
 let recalled = 0;
 
 async function send(line) {
-  const entry = { line };
+  const entry = { line, end: new AbortController() };
   entries = [...entries.slice(1 - entriesMost), entry];
   try {
-    entry.answers = await ask('console', line);
+    entry.answers = await order('console', line, entry.end.signal);
   } catch (error) {
-    if (error.key !== 'ask.grave') { entry.error = error; return; }
+    if (!error.key?.startsWith('ask.')) { entry.error = entry.end.signal.aborted ? { key: 'console.stopped' } : error; return; }
     entries = entries.filter((e) => e !== entry);
-    askFor(t('console.sure'), () => h('p.risk', phrase(error)), t('console.send'), () => { send({ ...line, confirmed: true }); }, true);
+    askFor(t('console.sure'), () => [h('p.data', h('bdi', line.text)), h('p.risk', phrase(error))], t('console.send'),
+      () => { send({ ...line, confirmed: true }); }, true);
   }
 }
 
@@ -53,21 +54,22 @@ function pick(option) {
   document.querySelector('.prompt input').focus();
 }
 
-// complete extends the last word as far as all options agree.
+// complete extends the last word as far as all options agree. If there is nothing to add, Tab does what it does elsewhere.
 async function complete() {
   const own = helpNow();
   await own.arrived;
   const options = own.answer?.options ?? [];
-  if (own.text !== state.text || options.length === 0) return;
-  let common = options[0];
+  if (own.text !== state.text) return;
+  let common = options[0] ?? '';
   while (!options.every((option) => option.startsWith(common))) common = common.slice(0, -1);
-  if (options.length === 1) pick(common); else replaceWord(common);
+  if (options.length === 1) pick(common);
+  else if (common.length > state.text.match(lastWord)[0].length) replaceWord(common);
+  else document.querySelector('.prompt select').focus();
   redraw();
 }
 
 function press(event) {
   if (event.isComposing) return;
-  // Tab completes only a word that has been begun, so the keyboard can always leave the field.
   if (event.key === 'Tab' && !event.shiftKey && /\S$/.test(state.text)) {
     event.preventDefault();
     complete();
@@ -88,11 +90,13 @@ function helpView() {
 
 const toEnd = () => { const log = document.querySelector('.log'); log.scrollTop = log.scrollHeight; };
 
+const waiting = (entry) => h('div.buttons', { mount: toEnd }, h('span.quiet', t('console.waits')), button(t('stop'), () => entry.end.abort(), { class: 'slight' }));
+
 export const consoleView = () => [
   h('h2.unseen', t('view.console')),
   h('div.card.log', { role: 'log', tabindex: 0, 'aria-label': t('view.console') }, entries.length === 0 && h('p.quiet', t('console.help')),
     entries.map((entry) => h('div.entry', h('p.data.sent', '› ', h('bdi', entry.line.text)),
-      (entry.answers || entry.error) && h('div', { key: entry, mount: toEnd }, failure(entry.error),
+      !(entry.answers || entry.error) ? waiting(entry) : h('div', { key: entry, mount: toEnd }, failure(entry.error),
         entry.answers?.map((a) => h('div.answer', a.node && h('span.quiet.address', a.node), h('pre', { dir: 'ltr', class: a.failed && 'failed' }, a.text))))))),
   h('div.controls.prompt', form(submit,
     field(t('column.command'), state, 'text', { onkeydown: press, mount: (e) => e.focus() }),

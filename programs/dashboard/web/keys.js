@@ -1,10 +1,10 @@
 // The search for keys: as a list, as a tree of prefixes, the largest ones, and the hot ones.
 import { h } from './dom.js';
-import { ask } from './api.js';
+import { ask, keepPattern, lastPattern } from './api.js';
 import { actionButton } from './actions.js';
 import { button, choice, databaseField, failure, field, form, switches } from './parts.js';
-import { createKey, followAddress, isOpen, openKey, closeKey, sketchTypes, types, valueView } from './value.js';
-import { t, whole, bytes, duration } from './words.js';
+import { createKey, followAddress, isOpen, openKey, closeKey, sketchTypes, takeReading, types, valueView } from './value.js';
+import { t, whole, duration, usage } from './words.js';
 
 const pageKeys = 200; // a list waits for the person when it has found so many more keys
 const shownMost = 1000; // a tree shows so many keys, and so many folders
@@ -13,11 +13,12 @@ const largestShown = 50;
 
 const byName = new Intl.Collator('en', { numeric: true }).compare;
 
-const query = { mode: 'list', pattern: '', type: '', database: '0', folder: '' };
+const query = { mode: 'list', pattern: lastPattern(), type: '', database: '0', folder: '' };
 let result = null;
 
 function search() {
   result?.end.abort();
+  keepPattern(query.pattern);
   result = { query: { ...query, database: Number(query.database) }, keys: new Map(), folders: new Map(), direct: 0, cursors: null, percent: 0, missed: [] };
   goOn(result);
 }
@@ -36,7 +37,7 @@ async function goOn(r) {
 }
 
 function take(r, slice) {
-  Object.assign(r, { cursors: slice.cursors, done: slice.done, percent: slice.percent });
+  Object.assign(r, { cursors: slice.cursors, done: slice.done, percent: slice.percent, selection: slice.selection });
   r.missed.push(...slice.missed ?? []);
   for (const key of slice.keys ?? []) {
     r.direct++;
@@ -48,6 +49,15 @@ function take(r, slice) {
   const sorted = [...r.keys].sort(([, a], [, b]) => (b.size ?? 0) - (a.size ?? 0) || byName(a.name, b.name));
   r.keys = new Map(r.query.mode === 'largest' ? sorted.slice(0, largestShown) : sorted);
   r.largestFolders = [...r.folders].sort(([a, m], [b, n]) => n - m || (a < b ? -1 : 1)).slice(0, shownMost);
+}
+
+// refresh gives the open key's row what has just been read of it.
+function refresh(r, { page, error }) {
+  for (const [id, key] of r.keys) {
+    if (!isOpen(key)) continue;
+    if (page) Object.assign(key, { ttl: page.ttl, memory: page.memory, estimated: page.estimated });
+    if (error?.key === 'error.gone' && r.keys.delete(id)) r.direct--;
+  }
 }
 
 function enter(folder) {
@@ -63,7 +73,7 @@ function crumbs(folder) {
 
 function list(r) {
   const { mode, folder, database } = r.query;
-  const size = (key) => (mode === 'hot' ? t('keys.rate', whole(key.size)) : key.memory > 0 && bytes(key.memory));
+  const size = (key) => (mode === 'hot' ? t('keys.rate', whole(key.size)) : key.memory > 0 && usage(key));
   const count = mode === 'tree' ? [...r.folders.values()].reduce((a, b) => a + b, r.direct) : r.keys.size;
   return h('div.card.found',
     mode === 'tree' && crumbs(folder),
@@ -89,7 +99,8 @@ export function keysView(address) {
   }
   if (!result) search();
   const hot = query.mode === 'hot';
-  const prefix = query.mode === 'tree' && query.folder ? query.folder : query.pattern.replace(/\*$/, '');
+  const reading = takeReading();
+  if (reading) refresh(result, reading);
   return [
     h('h2.unseen', t('view.keys')),
     h('div.controls',
@@ -98,7 +109,7 @@ export function keysView(address) {
         !hot && choice(t('keys.type'), query, 'type', [['', t('keys.any')], ...[...types, ...sketchTypes].map((type) => [type, type])], { onchange: search }),
         databaseField(query, { onchange: () => { closeKey(); enter(''); } }), h('button.main', t(hot ? 'keys.sample' : 'keys.search'))),
       h('div.buttons', button(t('keys.new'), () => createKey(Number(query.database), search)),
-        actionButton({ action: 'purge', prefix, database: Number(query.database) }, {}, null, () => { closeKey(); search(); }))),
+        actionButton({ action: 'purge', prefix: result.selection, database: Number(query.database) }, {}, null, () => { closeKey(); search(); }))),
     hot && h('p.quiet', t('keys.hot')),
     h('div.panes', list(result), valueView()),
   ];

@@ -20,11 +20,14 @@ export function verdict() {
   return p.changing ? ['note', { key: 'verdict.changing' }] : ['good', { key: 'verdict.well' }];
 }
 
+// A setting that mends a problem is computed from the value on the problem's node, so it suits only the nodes that have that value.
+const requestOf = (problem, fix) => (fix.action === 'setting' ? { like: problem.node, ...fix } : fix);
+
 const advice = (problem) => [
   h('p', phrase(problem.says, '.do')),
   problem.commands && h('pre.commands', { dir: 'ltr' }, problem.commands.join('\n')),
   problem.reason && h('p.reason', h('bdi', problem.reason)),
-  h('div.buttons', (problem.fixes ?? []).map((fix, i) => actionButton(fix, { class: i === 0 && !fix.abandon && fix.action !== 'remove' && 'main' })),
+  h('div.buttons', (problem.fixes ?? []).map((fix, i) => actionButton(requestOf(problem, fix), { class: i === 0 && !fix.abandon && fix.action !== 'remove' && 'main' })),
     problem.node && h('a', { href: `#node/${encodeURIComponent(problem.node)}` }, t('details'))),
   problem.consequences?.length > 0 && h('details.consequences', h('summary', t('problems.consequences', problem.consequences.length)),
     problem.consequences.map((c) => h('p', phrase(c.says)))),
@@ -149,10 +152,10 @@ function groupRows(p, g, i) {
     [g.master, ...g.replicas].map((address) => row(live.byAddress.get(address))));
 }
 
-function recoveryPoint({ at, backup }) {
-  if (backup.state === 'none') return t('backup.none');
-  if (backup.state === 'unknown') return t('backup.unknown');
-  return t('backup.stored', duration(Math.max(Math.round((at - backup.newest) / 1000), 1) * 1e6));
+function backups({ at, backup, savedAt }) {
+  const age = (since) => duration(Math.max(Math.round((at - since) / 1000), 1) * 1e6);
+  const continuous = { none: !savedAt && t('backup.none'), unknown: t('backup.unknown'), stored: t('backup.stored', age(backup?.newest)) }[backup?.state];
+  return [continuous, savedAt && t('backup.saved', age(savedAt))].filter(Boolean).map((says) => h('span.quiet', says));
 }
 
 function servers(p) {
@@ -163,7 +166,7 @@ function servers(p) {
   };
   return h('section', { 'aria-labelledby': 'servers' },
     h('div.heading', h('h2', { id: 'servers' }, t('servers')), h('span.quiet', t(`replication.${p.replication}`)),
-      p.backup && h('span.quiet', recoveryPoint(p)), h('div.buttons', ['add', ...(p.cluster ? ['spread'] : []), 'setting', 'backup'].map((action) => actionButton({ action })))),
+      backups(p), h('div.buttons', ['add', ...(p.cluster ? ['spread'] : []), 'setting', 'backup'].map((action) => actionButton({ action })))),
     h('div.card', h('table.servers', { 'aria-labelledby': 'servers' },
       h('thead', h('tr', [t('column.address'), t('column.role'), p.nodes.some((n) => n.zone) ? t('column.place') : t('column.host'), t('column.state')]
         .map((title) => h('th', { scope: 'col' }, title)),

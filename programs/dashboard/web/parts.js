@@ -22,9 +22,12 @@ export const field = (label, state, name, more = {}) => h('label', h('span', lab
 
 export const area = (label, state, name, more = {}) => h('label', h('span', label), h('textarea', { ...verbatim, rows: 8, ...bound(state, name), ...more }));
 
-// choice takes its options as [value, label].
-export function choice(label, state, name, options, more = {}) {
-  if (options.length && !options.some(([value]) => value === state[name])) [[state[name]]] = options;
+// choice takes its options as [value, label]. The first is the default. An option that was chosen stays so even if it is no longer offered:
+// another one in its place would send a request to a node that nobody has chosen.
+export function choice(label, state, name, offered, more = {}) {
+  state[name] ??= offered[0]?.[0];
+  const isOffered = state[name] === undefined || offered.some(([value]) => value === state[name]);
+  const options = isOffered ? offered : [...offered, [state[name], t('form.gone', state[name])]];
   return h('label', h('span', label), h('select', { ...bound(state, name), ...more }, options.map(([value, text]) => h('option', { value }, text))));
 }
 
@@ -97,12 +100,14 @@ addEventListener('click', (e) => {
   lastClick = { at: e.timeStamp, x: e.clientX, y: e.clientY, passedTo: pressed?.control !== e.target ? pressed?.control : null };
 }, { capture: true });
 
-// askFor opens a dialog with a form. It stays open, and says why, if submit throws a phrase.
+// askFor opens a dialog with a form. It stays open, and says why, if submit throws a phrase. A request whose result is unknown
+// cannot be sent again.
 export function askFor(title, fields, verb, submit, grave = false) {
   let error = null;
   let busy = false;
+  const mayHaveRun = () => ['error.uncertain', 'error.unanswered'].includes(error?.key);
   const send = async () => {
-    if (busy) return;
+    if (busy || mayHaveRun()) return;
     [busy, error] = [true, null];
     try { await submit(); } catch (e) { error = e; }
     if (!error && shown === own) closeDialog(); // another dialog may have been opened meanwhile
@@ -110,6 +115,7 @@ export function askFor(title, fields, verb, submit, grave = false) {
     busy = false;
   };
   const own = openDialog(title, () => form(send, fields(), failure(error),
-    h('div.buttons', button(t(busy ? 'close' : 'cancel'), closeDialog), h('button', { class: grave ? 'grave' : 'main', 'aria-busy': String(busy) }, verb))));
+    h('div.buttons', button(t(busy || mayHaveRun() ? 'close' : 'cancel'), closeDialog),
+      h('button', { class: grave ? 'grave' : 'main', 'aria-busy': String(busy), disabled: mayHaveRun() }, verb))));
   return own;
 }

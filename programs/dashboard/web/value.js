@@ -1,16 +1,17 @@
 // One key: its value page by page, and the dialogs that change it.
 import { h } from './dom.js';
-import { ask, live } from './api.js';
+import { ask, live, order } from './api.js';
+import { escaped, escapesBox, escapesMark } from './escapes.js';
 import { groupsView, reloadGroup, streamID } from './groups.js';
 import { area, askFor, button, check, choice, failure, field, form, isShown, nodeLink, switches } from './parts.js';
-import { t, phrase, whole, bytes, duration } from './words.js';
+import { t, phrase, whole, bytes, duration, usage } from './words.js';
 
 export const types = ['string', 'hash', 'list', 'set', 'zset', 'stream', 'ReJSON-RL'];
 const isText = (type) => type === 'string' || type === 'ReJSON-RL'; // the value is shown and edited as one text
 export const sketchTypes = ['MBbloom--', 'MBbloomCF', 'CMSk-TYPE', 'TopK-TYPE', 'TDIS-TYPE']; // shown by their figures, and not edited
 const nameTitles = { hash: 'column.field', list: 'column.index', stream: 'column.id' };
 
-let open = null; // {place, listChanged, starts, match, jump, raw, geo, page, error}; starts has the beginnings of this page and of those before
+let open = null; // {place, listChanged, starts, match, jump, raw, geo, page, error, readAt}; starts has the beginnings of this page and of those before
 
 export const isOpen = (key) => open?.place.key === key.name && [key.group, ''].includes(open.place.group);
 
@@ -59,18 +60,25 @@ async function load() {
   own.request = request;
   reloadGroup(own.place);
   const [page, error] = await ask('read', { ...own.place, from: own.starts.at(-1), match: own.match }).then((p) => [p, null], (e) => [null, e]);
-  if (own.request === request) Object.assign(own, { page, error });
+  if (own.request === request) Object.assign(own, { page, error, readAt: performance.now(), fresh: true });
+}
+
+// takeReading returns the page or the error of the open key, once after each time that it was read.
+export function takeReading() {
+  if (!open?.fresh) return null;
+  open.fresh = false;
+  return open;
 }
 
 // askForChange opens a dialog that changes the key that is open now, whichever is open when the dialog is sent or answered.
-// what returns the change. done is called with the key's new place, unless the person has gone on to another key.
+// what returns the change, or null if there is none. done is called with the key's new place, unless the person has gone on to another key.
 function askForChange(title, fields, verb, what, { grave, done } = {}) {
   const own = open;
   const key = { ...own.place, type: own.page.type };
   let asking = null; // the dialog
   const send = async (change) => {
     try {
-      const place = await ask('change', { ...key, ...change });
+      const place = change && await order('change', { ...key, ...change });
       if (done && open === own) done({ ...own.place, ...place }, own.listChanged);
       if (done) own.listChanged();
     } catch (error) {
@@ -92,7 +100,7 @@ function elementFields(type, s, named) {
     named && (type === 'hash' || type === 'stream') && field(t('column.field'), s, 'name', { required: true }),
     type === 'zset' && field(t('column.score'), s, 'score', { required: true }),
     area(t('column.value'), s, 'text', { required: s.cut }), // a value that is cut begins as an empty field
-    check(t('value.escaped'), s.escaped, (on) => { s.escaped = on; }, 'escaped'),
+    escapesBox(s),
   ];
 }
 
@@ -107,9 +115,8 @@ export function createKey(database, listChanged) {
     needsGroup(p) && choice(t('role.master'), s, 'group', masters),
     p.unsure === true && h('p.risk', t('keys.unsure')), elementFields(s.type, s, true),
   ], t('save'), async () => {
-    const place = { key: s.key, group: s.group ?? '', database };
-    await ask('change', { ...place, do: 'create', type: s.type, ...typed(s) });
-    openKey(place, listChanged);
+    const place = { key: s.escaped ? s.key : escaped(s.key), group: s.group ?? '', database };
+    openKey({ ...place, ...await order('change', { ...place, do: 'create', type: s.type, ...typed(s) }) }, listChanged);
     listChanged();
   });
 }
@@ -140,16 +147,19 @@ function remove(element) {
 // expire changes the TTL of the key, or of a field of a hash.
 function expire(element) {
   const ttl = (element ?? open.page).ttl ?? 0;
-  const s = { seconds: ttl > 0 ? String(Math.ceil(ttl / 1000)) : '' };
+  const shown = ttl > 0 ? String(Math.max(Math.ceil((ttl - (performance.now() - open.readAt)) / 1000), 1)) : '';
+  const s = { seconds: shown };
   askForChange(t('value.expire'), () => [element && h('p.data', h('bdi', element.name.text.slice(0, 300))), field(t('value.seconds'), s, 'seconds', { type: 'number', min: 1 })], t('save'),
-    () => ({ do: element ? 'expire-field' : 'expire', name: bare(element?.name), seconds: s.seconds }));
+    () => (s.seconds === shown ? null : { do: element ? 'expire-field' : 'expire', name: bare(element?.name), seconds: s.seconds }));
 }
 
 function rename() {
-  const s = { key: open.place.key };
+  const { key } = open.place;
+  const plain = key.replaceAll('\\\\', '\\');
+  const s = escaped(plain) === key ? { key: plain, escaped: false } : { key, escaped: true };
   const sharded = live.picture.cluster || live.picture.nodes.some((n) => n.role === 'proxy');
-  askForChange(t('value.rename'), () => [field(t('column.name'), s, 'key'), sharded && h('p.quiet', t('value.rename.copy'))], t('save'),
-    () => ({ do: 'rename', name: { text: s.key, escaped: true } }), { done: openKey });
+  askForChange(t('value.rename'), () => [field(t('column.name'), s, 'key'), escapesBox(s), sharded && h('p.quiet', t('value.rename.copy'))], t('save'),
+    () => ({ do: 'rename', name: { text: s.key, escaped: s.escaped } }), { done: openKey });
 }
 
 function deleteKey() {
@@ -157,7 +167,8 @@ function deleteKey() {
   askForChange(t('value.delete'), () => h('p.data', h('bdi', key)), t('delete'), () => ({ do: 'delete' }), { grave: true, done: closeKey });
 }
 
-const datum = (d) => h('pre', { dir: 'ltr' }, !open.raw && d.readable ? d.readable : [d.text, d.cut && h('span.quiet', ` … ${bytes(d.size)}`)]);
+const datum = (d) => h('pre', { dir: 'ltr' }, !open.raw && d.readable ? d.readable
+  : [d.escaped && escapesMark(), d.text, d.cut && h('span.quiet', ` … ${bytes(d.size)}`)]);
 
 // columnsOf returns the columns of a table of elements, each as [title, class, cell of an element].
 function columnsOf(page) {
@@ -207,7 +218,7 @@ export function valueView() {
     h('h2.data', h('bdi', place.key || '""')), failure(open.error),
     page && [
       h('p.about', h('span.type', page.type), !sketchTypes.includes(page.type) && h('span', isText(page.type) ? bytes(page.length) : t('count.elements', whole(page.length))),
-        page.memory > 0 && h('span', t('value.memory', bytes(page.memory))),
+        page.memory > 0 && h('span', t('value.memory', usage(page))),
         h('span', page.ttl < 0 ? t('value.lasting') : t('value.ttl', duration(page.ttl * 1000))), nodeLink(page.node)),
       h('div.buttons',
         isText(page.type) ? button(t('edit'), () => edit(page.elements[0])) : types.includes(page.type) && button(t('value.add'), add),

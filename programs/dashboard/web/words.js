@@ -12,11 +12,14 @@ export async function speak(wanted) {
   redraw();
 }
 
-export const t = (key, ...args) => (sentences[key] ?? key).replace(/\{(\d)\}/g, (_, i) => args[i] ?? '');
+// sentence returns the words for a key. A count of one slot becomes singular, unless the words after it depend on the plural.
+const sentence = (key, args) => (sentences[key] ?? key).replace(/\{(\d)\} slots(?! are| that)/g, (plural, i) => (String(args[i]) === '1' ? `{${i}} slot` : plural));
+
+export const t = (key, ...args) => sentence(key, args).replace(/\{(\d)\}/g, (_, i) => args[i] ?? '');
 
 // phrase returns a sentence of the server. Each argument is isolated, so that right-to-left text cannot reorder its neighbours.
 export const phrase = ({ key, args = [] }, suffix = '') =>
-  (sentences[key + suffix] ?? key).split(/\{(\d)\}/).map((part, i) => (i % 2 ? h('bdi', args[part]) : part));
+  sentence(key + suffix, args).split(/\{(\d)\}/).map((part, i) => (i % 2 ? h('bdi', args[part]) : part));
 
 const formats = {};
 const format = (name, options) => (formats[language + name] ??= new Intl.NumberFormat(language, options));
@@ -31,6 +34,9 @@ export function bytes(n) {
   const scaled = n / 1024 ** power;
   return `${scaled < 1000 ? rounded(scaled) : whole(scaled)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
 }
+
+// usage returns the memory of a key, and marks an estimate.
+export const usage = ({ memory, estimated }) => (estimated ? t('value.estimate', bytes(memory)) : bytes(memory));
 
 export function duration(usec) {
   if (usec < 1e3) return `${rounded(usec)} µs`;
