@@ -47,6 +47,21 @@ func TestLoadedScriptsReachTheReplicasOfSentinels(t *testing.T) {
 	awaitScript(t, r.Nodes[0][1].Server, behindSentinels(t, r, longTimeout).client(t).Ask("SCRIPT LOAD return(7)"), 1)
 }
 
+// kvorum shows a proxy the source of a script that has been loaded elsewhere.
+func TestProxyAsksForAScriptWithoutKeys(t *testing.T) {
+	t.Parallel()
+	masters := []*peer.Server{peer.StartKvorum(t), peer.StartKvorum(t)}
+	var harmless, counting string
+	for _, s := range masters {
+		direct := clientOn(t, connect(t, s.Sock()))
+		harmless, counting = direct.Ask("SCRIPT LOAD return(9)"), direct.Ask("SCRIPT LOAD return(redis.call('DBSIZE'))")
+	}
+	sock, _ := start(t, pool{masters, []string{longTimeout}})
+	c := clientOn(t, connect(t, sock))
+	c.Want("EVALSHA "+harmless+" 0", "9")
+	c.Want("EVALSHA "+counting+" 0", "-CROSSSLOT The script uses DBSIZE")
+}
+
 // A script or function that names no keys and would see only one server's keys is refused before it runs. With one server it runs.
 func TestScriptsWithoutKeys(t *testing.T) {
 	t.Parallel()
@@ -99,20 +114,7 @@ func TestScriptsWithoutKeys(t *testing.T) {
 	c.Want("EVALSHA "+name+" 0 *", "QUEUED")
 	c.Want("EXEC", "-EXECABORT Transaction discarded because of: "+keyspace[1:])
 
-	// kvorum shows a proxy the scripts that it has not seen.
-	showing := []*peer.Server{peer.StartKvorum(t), peer.StartKvorum(t)}
-	harmless := ""
-	for _, s := range showing {
-		direct := clientOn(t, connect(t, s.Sock()))
-		direct.Want("SCRIPT LOAD "+purge, name)
-		harmless = direct.Ask("SCRIPT LOAD return(9)")
-	}
-	sock, _ := start(t, pool{showing, []string{longTimeout}})
-	asking := clientOn(t, connect(t, sock))
-	asking.Want("EVALSHA "+harmless+" 0", "9")
-	asking.Want("EVALSHA "+name+" 0 *", keyspace)
-
-	// Redis does not, so the client has to send the source. This proxy's file tolerates keys that a request does not name.
+	// Another proxy has not seen the script, and Redis does not show it. Its file tolerates keys that a request does not name.
 	sock, log := start(t, pool{d.masters, []string{longTimeout}})
 	other := clientOn(t, connect(t, sock))
 	other.Want("EVALSHA "+name+" 0 *", "-NOSCRIPT")
