@@ -51,7 +51,8 @@ func TestProblemsOfAMaster(t *testing.T) {
 		"sync_full:500":                                          "",
 		"sync_full:5|sync_full:6|sync_full:7":                    "", // backups
 		"sync_full:5|sync_full:6|sync_full:7;sync_partial_err:2": "problem.syncs",
-		"sync_full:5|sync_full:7;sync_partial_err:2;sync_partial_last_err:other_history": "problem.empty.refused",
+		"sync_full:5|sync_full:8;sync_partial_err:3;connected_slaves:3|sync_full:9;sync_partial_err:3": "", // replicas have come and gone
+		"sync_full:5|sync_full:7;sync_partial_err:2;sync_partial_last_err:other_history":               "problem.empty.refused",
 		"run_id:a|run_id:b;sync_full:3":       "", // the server has restarted
 		"loading:1;loading_loaded_perc:40.00": "problem.loading",
 	} {

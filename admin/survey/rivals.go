@@ -33,14 +33,14 @@ func (n *Node) takesWrites() bool {
 const pingBytes = 14
 
 // isRetiredBy reports whether a master is the source of a migration by REPLICAOF: a server of another product has continued its stream,
-// and it has neither restarted nor taken a write since.
+// and it has neither restarted nor taken a write since. Keys that expire make its stream longer too, and cannot be told from writes.
 func (n *Node) isRetiredBy(successor *Node) bool {
 	own, fork := n.Status.Position, successor.Status.Position.Parent()
 	if n.Status.Product == successor.Status.Product || !own.SameStream(fork) {
 		return false
 	}
 	grown := own.Offset - fork.Offset
-	return grown == 0 || (n.Status.ReplicaCount > 0 && grown%pingBytes == 0)
+	return grown == 0 || n.Status.Memory.ExpiredKeys > 0 || (n.Status.ReplicaCount > 0 && grown%pingBytes == 0)
 }
 
 // isAssigned reports whether Sentinels or a proxy send clients to a master. Two such masters are shards, even if one began as a copy.

@@ -20,6 +20,7 @@ func TestWhichMastersAreASplitBrain(t *testing.T) {
 		"rejects writes":            {ours + "dataset_id:d;master_replid:x;sync_promise:broken", "promise", 5},
 		"retired":                   {redis + "master_replid:old;master_repl_offset:100", "", 5},
 		"retired, with replicas":    {redis + "master_replid:old;master_repl_offset:128;connected_slaves:1", "", 5},
+		"retired, and keys expire":  {redis + "master_replid:old;master_repl_offset:127;expired_keys:1", "", 5},
 		"retired, but still in use": {redis + "master_replid:old;master_repl_offset:127", "split", 5},
 	} {
 		p := overviewOf(map[string][]string{"a:1": {"role:master;db0:keys=5;" + test.other}, "b:1": {promoted}})

@@ -21,6 +21,7 @@ type mark struct {
 	offset      int64 // replication offset
 	fullSyncs   int64
 	badPsyncs   int64 // partial resyncs that the server has refused
+	replicas    int64 // that are connected
 	outOfMemory int64 // replies with the error OOM
 	noReplicas  int64 // replies with the error NOREPLICAS
 	turnedAway  int64 // connections that were rejected
@@ -44,7 +45,7 @@ func markOf(r *report) mark {
 	}
 	return mark{
 		at: r.at, offset: r.info.Position.Offset, fullSyncs: r.info.Backlog.FullSyncs, turnedAway: r.fields.Number("rejected_connections"),
-		badPsyncs:   r.info.Backlog.PartialErrors,
+		badPsyncs: r.info.Backlog.PartialErrors, replicas: r.info.ReplicaCount,
 		outOfMemory: errorCount("OOM"), noReplicas: errorCount("NOREPLICAS"),
 	}
 }
@@ -206,4 +207,14 @@ func (f *Stats) addData(n *Stats) {
 	f.Evictions += n.Evictions
 	f.Expirations += n.Expirations
 	f.Unsaved += n.Unsaved
+}
+
+// mostReplicas returns the largest number of replicas that a server has had in some time before its newest answer.
+func (m *member) mostReplicas(span time.Duration) (most int64) {
+	for i := range m.marks {
+		if m.at.Sub(m.marks[i].at) <= span {
+			most = max(most, m.marks[i].replicas)
+		}
+	}
+	return most
 }

@@ -154,6 +154,7 @@ var fields = map[string]func(s *Status, v string){
 	"total_system_memory":       func(s *Status, v string) { s.Memory.System = number(v) },
 	"maxmemory":                 func(s *Status, v string) { s.Memory.Max = number(v) },
 	"maxmemory_policy":          func(s *Status, v string) { s.Memory.Policy = v },
+	"expired_keys":              func(s *Status, v string) { s.Memory.ExpiredKeys = number(v) },
 	"evicted_keys":              func(s *Status, v string) { s.Memory.EvictedKeys = number(v) },
 	"value_compression_enabled": func(s *Status, v string) { s.Memory.Compresses = v == "1" },
 	"value_compression_keys":    func(s *Status, v string) { s.Memory.CompressedKeys = number(v) },

@@ -184,6 +184,7 @@ type Memory struct {
 	Max            int64
 	Policy         string
 	EvictedKeys    int64
+	ExpiredKeys    int64
 	Compresses     bool
 	CompressedKeys int64
 }
