@@ -10,7 +10,7 @@ import (
 	"kvorum/internal/wait"
 )
 
-// Messages for other nodes wait for the commit of the writes before them. If they are many, their publishers wait too, and none is lost.
+// Messages for other nodes wait behind one that tells of an uncommitted write. If they are many, their publishers wait too, and none is lost.
 func TestBurstOfMessagesReachesOtherNodes(t *testing.T) {
 	t.Parallel()
 	const messages = 70
@@ -23,8 +23,8 @@ func TestBurstOfMessagesReachesOtherNodes(t *testing.T) {
 	listener := to.send("SUBSCRIBE news").want("subscribe")
 
 	from.must(first[1].Pause())
-	writer := from.send("INCR {b}k")
-	from.awaitCalls("incr", "1")
+	writer := from.send("EVAL redis.call('INCR',KEYS[1])return(redis.call('PUBLISH','news','changed')) 1 {b}k")
+	from.awaitCalls("publish", "1")
 	var publishers []conn
 	for range messages {
 		publishers = append(publishers, from.send("PUBLISH news "+strings.Repeat("x", 1<<20)))
@@ -37,7 +37,8 @@ func TestBurstOfMessagesReachesOtherNodes(t *testing.T) {
 		t.Fatal("no publisher waits")
 	}
 	from.must(first[1].Resume())
-	writer.want("2")
+	writer.want("0")
+	listener.want("message news changed")
 	for _, p := range publishers {
 		p.want("0")
 		listener.want("message news x")
