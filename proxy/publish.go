@@ -32,12 +32,17 @@ type publisher struct {
 	// detour has taken a message for a failed master, at detourAt. The channel's next message must not overtake that one.
 	detour   *backend.Server
 	detourAt int64
+
+	lastTo *backend.Server // the master of the newest message's channel
 }
 
 // mayOvertake reports whether a message that goes to a server might reach subscribers before one that has taken a detour.
 func (p *publisher) mayOvertake(to *backend.Server, now int64) bool {
 	return p.detour != nil && p.detour != to && now-p.detourAt < int64(backend.SilenceShort)
 }
+
+// noteNewLayout is called when channels may have got other masters. The next message must not overtake the newest one on the cluster bus.
+func (p *publisher) noteNewLayout() { p.detour, p.detourAt = p.lastTo, p.sentAt }
 
 // liveOutletFor returns the key whose master gets a message of the client now, and waits until the message cannot overtake a diverted one.
 func (j *job) liveOutletFor(r *rule, channel []byte) []byte {
@@ -57,6 +62,7 @@ func (j *job) liveOutletFor(r *rule, channel []byte) []byte {
 		}
 		p.detour = nil
 	}
+	p.lastTo = to
 	if to != own {
 		p.detour, p.detourAt = to, j.loop.now()
 	}
@@ -98,7 +104,7 @@ func (s *session) publish(r *rule, in []byte, from, to int) bool {
 			s.beginRequest(r, args, (*job).publishInSteps)
 			return true
 		}
-		p.sentAt, p.next = now, s.requests+1
+		p.sentAt, p.next, p.lastTo = now, s.requests+1, master.Server
 	}
 
 	more := b.unknownReceivers(r, args[1])

@@ -171,6 +171,7 @@ func (s *session) serve(in []byte) (consumed, need int) {
 			return consumed, 0
 		}
 		s.layout = s.loopPool.layout
+		s.publisher.noteNewLayout()
 	}
 	s.seen = lp.net.Now
 	n, need := s.serveRequests(in[consumed:])

@@ -62,13 +62,14 @@ type topics struct {
 // channels are the subscriptions of an event loop's clients.
 type channels struct {
 	backend.Subscribers
-	loopPool  *loopPool
-	listeners map[topic]map[*session]*ticket // with the ticket of each subscription
-	expected  map[topic]int                  // number of planned requests
-	copies    dedup
-	limit     subscriberLimit
-	resync    timer.Timer
-	loggedAt  int64 // when the log was last told of a gap; 0: never
+	loopPool   *loopPool
+	listeners  map[topic]map[*session]*ticket // with the ticket of each subscription
+	expected   map[topic]int                  // number of planned requests
+	copies     dedup
+	limit      subscriberLimit
+	resync     timer.Timer
+	advancedAt int64 // when the loop has last sent subscriptions, or a server has answered one
+	loggedAt   int64 // when the log was last told of a gap; 0: never
 
 	usesStandbys bool                // a server has said that it can send only its own messages
 	barriers     []*barrier          // the oldest first
@@ -127,10 +128,11 @@ func (c *channels) belongs(t topic, e *backend.Subscriber) bool {
 // sync subscribes a connection to a topic, or unsubscribes it, as it belongs.
 func (c *channels) sync(t topic, e *backend.Subscriber) {
 	st := stateOf(e)
-	belongs, word := c.belongs(t, e), t.kind.prefix()+"subscribe"
+	belongs := c.belongs(t, e)
 	if belongs == (st.has[t] != 0) {
 		return
 	}
+	word := t.kind.prefix() + "subscribe"
 	if belongs {
 		st.has[t] = st.answered + uint64(len(st.asked)) + 1
 	} else {
@@ -289,6 +291,7 @@ func (j *job) subscribe(r *rule, args [][]byte, by *ticket) []byte {
 		}
 		j.confirm(w, r.spec.Name, kind, append([]byte{}, name...))
 	}
+	c.advancedAt = j.loop.now()
 	if len(added) > 0 && by.isReliedOn() { // a request has passed while the job has waited
 		j.conn.Close()
 	}
@@ -441,6 +444,7 @@ func (c *channels) answered(e *backend.Subscriber, refusal []byte) {
 	t := st.asked[0].topic
 	st.asked[0], st.asked = change{}, st.asked[1:]
 	st.answered++
+	c.advancedAt = max(c.advancedAt, c.loopPool.loop.net.Now)
 	if st.has[t] != st.answered {
 		return // the subscription has ended since
 	}

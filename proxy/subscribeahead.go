@@ -68,6 +68,7 @@ func (s *session) plan(r *rule, args [][]byte) *plannedRequest {
 	p := &plannedRequest{rule: r, args: cloneArgs(args), ticket: s.loopPool.drawTicket()}
 	s.loopPool.channels.connect()
 	s.loopPool.channels.expect(p, 1)
+	s.loopPool.channels.advancedAt = s.loop.now()
 	return p
 }
 
@@ -90,11 +91,14 @@ func (c *channels) expect(p *plannedRequest, change int) {
 	kind, _ := kindOf(p.rule.spec.Name, "subscribe")
 	for _, name := range p.args[1:] {
 		t := topic{kind, string(name)}
-		c.expected[t] += change
-		if c.expected[t] == 0 {
+		if n := c.expected[t] + change; n == 0 {
 			delete(c.expected, t)
+		} else {
+			c.expected[t] = n
 		}
-		c.syncAll(t)
+		if c.listeners[t] == nil {
+			c.syncAll(t)
+		}
 	}
 }
 

@@ -51,7 +51,7 @@ type gatePass struct {
 	awaitedFor  uint64 // position
 }
 
-// drawTicket makes the pool's later requests wait, at most for SilenceShort beyond a round trip.
+// drawTicket makes the pool's later requests wait, at most for SilenceShort beyond a round trip in which no subscription is confirmed.
 func (b *loopPool) drawTicket() *ticket {
 	g, t := &b.pool.gate, &ticket{loopPool: b, drawnAt: b.loop.now()}
 	g.mu.Lock()
@@ -62,20 +62,31 @@ func (b *loopPool) drawTicket() *ticket {
 
 	t.timer.Fn = t.expire
 	b.loop.timers.Soon(&t.timer, backend.SilenceShort)
-	if !slices.ContainsFunc(b.group.Masters, b.channels.answersSoon) {
+	isKnown := func(p *backend.Backend) bool { return p.Server != nil } // until one is, the requests wait anyway
+	if slices.ContainsFunc(b.group.Masters, isKnown) && !slices.ContainsFunc(b.group.Masters, b.channels.answersSoon) {
 		t.release()
 	}
 	return t
 }
 
+// ticketAgeMax is how long a ticket holds while all servers are busy with subscriptions.
+const ticketAgeMax = 5 * time.Second
+
 // expire releases a ticket whose time is over. The round trip may have been measured only since the ticket was drawn.
+//
+// Many thousand subscriptions take longer than a round trip, and hold up the clients of a server as well. If requests passed them, their
+// clients would be disconnected and send them again, without end.
 func (t *ticket) expire() {
 	var longest time.Duration
-	for _, p := range t.loopPool.group.Masters {
+	b, lp := t.loopPool, t.loopPool.loop
+	since := max(t.drawnAt, b.channels.advancedAt)
+	for _, p := range b.group.Masters {
 		longest = max(longest, p.RoundTrip())
+		if !b.channels.answersSoon(p) {
+			since = t.drawnAt
+		}
 	}
-	lp := t.loopPool.loop
-	if until := t.drawnAt + int64(backend.SilenceShort+longest); lp.now() < until {
+	if until := min(since+int64(backend.SilenceShort+longest), t.drawnAt+int64(ticketAgeMax)); lp.now() < until {
 		lp.timers.Set(&t.timer, until)
 		return
 	}
