@@ -5,12 +5,24 @@ Arguments: the port of the server, and the prefix of the keys. Without a prefix 
 import sys
 import threading
 
-from celery import Celery, chord, exceptions
+from celery import Celery, bootsteps, chord, exceptions
 
 url, prefix = "redis://127.0.0.1:%s" % sys.argv[1], sys.argv[2]
 app = Celery("queues", broker=url, backend=url)
 app.conf.broker_transport_options = {"global_keyprefix": prefix}
 app.conf.worker_redirect_stdouts = False
+
+
+class Announce(bootsteps.StartStopStep):
+    """Tells when the worker has made its connections, also after it has lost one."""
+
+    requires = ("celery.worker.consumer.tasks:Tasks",)
+
+    def start(self, consumer):
+        print("connected", flush=True)
+
+
+app.steps["consumer"].add(Announce)
 
 
 @app.task(name="same")
