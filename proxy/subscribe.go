@@ -129,6 +129,11 @@ func (c *channels) belongs(t topic, e *backend.Subscriber) bool {
 func (c *channels) sync(t topic, e *backend.Subscriber) {
 	st := stateOf(e)
 	belongs := c.belongs(t, e)
+	if !belongs {
+		delete(st.owned, t)
+	} else if t.kind == shardTopic && c.loopPool.masterOf([]byte(t.name)) == e.Conn.Backend {
+		st.owned[t] = true
+	}
 	if belongs == (st.has[t] != 0) {
 		return
 	}
@@ -383,7 +388,7 @@ func (j *job) unsubscribe(r *rule, args [][]byte) []byte {
 
 // Opened implements backend.Listener.
 func (c *channels) Opened(e *backend.Subscriber) {
-	e.Data = &subscriberState{has: map[topic]uint64{}}
+	e.Data = &subscriberState{has: map[topic]uint64{}, coverage: coverage{owned: map[topic]bool{}}}
 	c.noteNode(e)
 	c.askOrigin(e)
 	c.review(e)
@@ -434,6 +439,7 @@ func (c *channels) receivedPush(e *backend.Subscriber, v *resp.Value) {
 	case !e.Conn.Backend.Server.InCluster || event || kind == shardTopic:
 		c.deliverInOrder(e, t, v.AppendWire(nil))
 	case st.carries:
+		st.traffic.note(c.loopPool.loop.net.Now)
 		c.copies.heard(e, t, v)
 	}
 }

@@ -16,7 +16,8 @@ import (
 //   - begins late, after the clients have had their confirmation or a request has passed it: the server has restarted, is new, or was silent.
 //
 // Without a cluster, every topic depends on every master, since a script can publish on any channel. In a cluster, keyspace events do, and
-// a shard channel depends on its master. Other messages reach all masters, so one connection without a gap is enough for them.
+// a shard channel depends on its master. Other messages reach all masters, so one connection without a gap is enough for them,
+// unless a master fails among many messages: it replies to a publisher a moment before it has told the others.
 
 // coverage is what a subscriber connection is known to have heard.
 type coverage struct {
@@ -28,6 +29,36 @@ type coverage struct {
 	drained bool
 	leaving timer.Timer // see keep
 	overlap timer.Timer // calls endOverlap
+
+	owned   map[topic]bool // the subscribed shard channels whose master the server has been
+	traffic traffic
+}
+
+// traffic says whether a connection has carried many ordinary messages of a cluster.
+type traffic struct {
+	count  int   // of the messages in a row that were less than busyPause apart
+	lastAt int64 // time of the newest one
+}
+
+const (
+	busyPause = 100 * time.Millisecond
+	busyCount = 10
+	// busyFor is how long after its last message a connection counts as busy. That to a silent host ends only after the failover.
+	busyFor = 15 * time.Second
+)
+
+func (tr *traffic) note(now int64) {
+	if now-tr.lastAt >= int64(busyPause) {
+		tr.count = 0
+	}
+	tr.count, tr.lastAt = tr.count+1, now
+}
+
+// mayHaveKeptMessages reports whether the server of a connection that has ended may have failed with acknowledged messages.
+func (c *channels) mayHaveKeptMessages(e *backend.Subscriber) bool {
+	st := stateOf(e)
+	failed := st.origin == originSource || !st.hasOrigin() && e.Conn.Lost
+	return failed && st.traffic.count >= busyCount && c.loopPool.loop.now()-st.traffic.lastAt < int64(busyFor)
 }
 
 // eventPrefixes are the beginnings of the channels of keyspace events.
@@ -69,7 +100,7 @@ func (c *channels) dependsOn(t topic, e *backend.Subscriber) bool {
 	case c.isCopied(t, e), st.origin == originIdle:
 		return false
 	case t.kind == shardTopic && p.Server.InCluster && st.hasOrigin():
-		return c.loopPool.masterOf([]byte(t.name)) == p || !c.isMaster(e)
+		return c.loopPool.masterOf([]byte(t.name)) == p || !c.isMaster(e) && (st.nodeID == "" || st.owned[t])
 	}
 	return true
 }
@@ -155,9 +186,10 @@ func (c *channels) endCoverage(e *backend.Subscriber) {
 	if b.group.Ended || b.loop.proxy.context.Err() != nil {
 		return
 	}
+	kept := c.mayHaveKeptMessages(e)
 	for t := range st.has {
 		switch {
-		case !c.dependsOn(t, e):
+		case !c.dependsOn(t, e) && !(kept && t.kind != shardTopic):
 		case st.confirms(t):
 			c.disconnect(t, e, everybody)
 		case e.Works:

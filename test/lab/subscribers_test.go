@@ -183,6 +183,43 @@ func TestCrashDisconnectsThoseWhoMayMissMessages(t *testing.T) {
 	})
 }
 
+// A master that fails among many messages may have acknowledged some that no other node has.
+func TestCrashAmongMessagesDisconnectsTheirSubscribers(t *testing.T) {
+	Run(t, func(l *Lab) {
+		p := l.deployProxied("cluster --sync, app-proxy", ms)
+		crashing := p.masterOf("{a}")
+		plain, otherShard, publisher := p.dial("SUBSCRIBE {a}"), p.dial("SSUBSCRIBE {b}"), p.dial()
+		for range 20 {
+			p.say(publisher, "PUBLISH {a} often")
+			p.wantNext(plain, "message {a} often")
+		}
+		Kill(crashing)
+		p.wantNext(plain, "closed")
+		p.dial("SPUBLISH {b} on")
+		p.wantNext(otherShard, "smessage {b} on")
+	})
+}
+
+// A subscription that takes long because it is large is not passed by other requests, so its client is not disconnected.
+func TestLargeSubscriptionSucceedsBesideRequests(t *testing.T) {
+	Run(t, func(l *Lab) {
+		p := l.deployProxied("sentinel --sync, app-proxy", ms)
+		for _, h := range l.Hosts {
+			h.SetLink(l.App.Machine, network.Link{Latency: ms, BytesPerSec: 200 * kB})
+		}
+		subscriber, reader := p.dial("SUBSCRIBE first"), p.dial("GET k")
+		channels := make([]string, 4000)
+		for i := range channels {
+			channels[i] = fmt.Sprint("channel", i)
+		}
+		p.say(subscriber, "SUBSCRIBE "+strings.Join(channels, " "))
+		p.say(reader, "GET k")
+		for _, channel := range channels {
+			p.wantNext(subscriber, "subscribe "+channel)
+		}
+	})
+}
+
 // messageFlow publishes numbered messages of all kinds through a proxy, each of which a subscriber of its own must get once and in order.
 type messageFlow struct {
 	*proxied
