@@ -68,6 +68,7 @@ func (s *session) plan(r *rule, args [][]byte) *plannedRequest {
 	p := &plannedRequest{rule: r, args: cloneArgs(args), ticket: s.loopPool.drawTicket()}
 	s.loopPool.channels.connect()
 	s.loopPool.channels.expect(p, 1)
+	s.loopPool.channels.probe() // a server's silence counts from now
 	s.loopPool.channels.advancedAt = s.loop.now()
 	return p
 }

@@ -153,7 +153,7 @@ func (c *channels) endOverlap(st *subscriberState) {
 func (c *channels) confirmed(t topic, e *backend.Subscriber) {
 	if c.dependsOn(t, e) {
 		c.disconnect(t, e, thoseWhoRely)
-	} else if e == c.copies.primary && c.isReliedOn(t) && c.otherCopy(t, e) != nil {
+	} else if t.kind != shardTopic && e == c.copies.primary && c.isReliedOn(t) && c.otherCopy(t, e) != nil {
 		c.copies.promote(c.otherCopy(t, e))
 	}
 }

@@ -79,14 +79,15 @@ const ticketAgeMax = 5 * time.Second
 func (t *ticket) expire() {
 	var longest time.Duration
 	b, lp := t.loopPool, t.loopPool.loop
-	since := max(t.drawnAt, b.channels.advancedAt)
+	allAnswer := true
 	for _, p := range b.group.Masters {
-		longest = max(longest, p.RoundTrip())
-		if !b.channels.answersSoon(p) {
-			since = t.drawnAt
-		}
+		longest, allAnswer = max(longest, p.RoundTrip()), allAnswer && b.channels.answersSoon(p)
 	}
-	if until := min(since+int64(backend.SilenceShort+longest), t.drawnAt+int64(ticketAgeMax)); lp.now() < until {
+	until := t.drawnAt + int64(backend.SilenceShort+longest)
+	if lp.now() >= until && allAnswer {
+		until = min(b.channels.advancedAt+int64(backend.SilenceShort+longest), t.drawnAt+int64(ticketAgeMax))
+	}
+	if lp.now() < until {
 		lp.timers.Set(&t.timer, until)
 		return
 	}
