@@ -209,12 +209,12 @@ func (f *Stats) addData(n *Stats) {
 	f.Unsaved += n.Unsaved
 }
 
-// mostReplicas returns the largest number of replicas that a server has had in some time before its newest answer.
-func (m *member) mostReplicas(span time.Duration) (most int64) {
+// largestReplicaCount returns the largest number of replicas that a server has had in some time before its newest answer.
+func (m *member) largestReplicaCount(span time.Duration) (largest int64) {
 	for i := range m.marks {
 		if m.at.Sub(m.marks[i].at) <= span {
-			most = max(most, m.marks[i].replicas)
+			largest = max(largest, m.marks[i].replicas)
 		}
 	}
-	return most
+	return largest
 }
