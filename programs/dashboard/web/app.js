@@ -1,17 +1,24 @@
 // The frame of the page: navigation, language, colours, the login, and which view is shown.
 import { h, redraw, start } from './dom.js';
 import { follow, live, logIn, logOut } from './api.js';
-import { consoleView } from './console.js';
-import { keysView } from './keys.js';
 import { leaveNode, nodeView } from './node.js';
 import { overview, status, verdict } from './overview.js';
 import { button, closeDialog, dialog, failure, field, form } from './parts.js';
-import { keysAddress } from './value.js';
 import { language, speak, t } from './words.js';
 
 const root = document.documentElement;
 const dark = matchMedia('(prefers-color-scheme: dark)');
 const theme = () => localStorage.getItem('theme') ?? (dark.matches ? 'dark' : 'light');
+
+// The first view does without the modules of Keys and Console. A browser never repeats an import that has failed.
+const modules = {};
+function load(name) {
+  if (!(name in modules) && !live.lost) {
+    modules[name] = null;
+    import(`./${name}.js`).then((module) => { modules[name] = module; redraw(); });
+  }
+  return modules[name];
+}
 
 const credentials = { user: '', password: '', error: null };
 
@@ -26,7 +33,7 @@ function header(view) {
   const other = language === 'zh' ? 'en' : 'zh';
   const link = (name, href) => h('a', { href, 'aria-current': view === href.slice(1).split('/')[0] && 'page', onclick: () => { live.asksLogin &&= !live.picture; } }, t(`view.${name}`));
   return h('header', h('span.brand', 'kvorum', live.picture && h('bdi.name', live.picture.name)),
-    h('nav', { 'aria-label': t('views') }, link('overview', '#'), link('keys', keysAddress()), link('console', '#console')),
+    h('nav', { 'aria-label': t('views') }, link('overview', '#'), link('keys', modules.keys?.keysAddress() ?? '#keys'), link('console', '#console')),
     h('div.buttons',
       button(other === 'zh' ? '中文' : 'English', () => { localStorage.setItem('language', other); speak(other); }, { class: 'slight', lang: other }),
       button(t(theme() === 'dark' ? 'theme.light' : 'theme.dark'), () => localStorage.setItem('theme', theme() === 'dark' ? 'light' : 'dark'), { class: 'slight' }),
@@ -47,7 +54,8 @@ function markTab() {
 function page() {
   const [view, encoded = ''] = location.hash.slice(1).split('/');
   const node = new URLSearchParams(`a=${encoded}`).get('a'); // unlike decodeURIComponent it accepts any text
-  const show = new Map([['keys', () => keysView(encoded)], ['console', consoleView], ['node', () => nodeView(node)]]).get(view) ?? overview;
+  const show = new Map([['keys', () => load('keys')?.keysView(encoded)], ['console', () => load('console')?.consoleView()],
+    ['node', () => nodeView(node)]]).get(view) ?? overview;
   root.dataset.theme = theme();
   markTab();
   return [

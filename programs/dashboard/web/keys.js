@@ -6,6 +6,8 @@ import { button, choice, databaseField, failure, field, form, switches } from '.
 import { createKey, followAddress, isOpen, openKey, closeKey, sketchTypes, takeReading, types, valueView } from './value.js';
 import { t, whole, duration, usage } from './words.js';
 
+export { keysAddress } from './value.js';
+
 const pageKeys = 200; // a list waits for the person when it has found so many more keys
 const shownMost = 1000; // a tree shows so many keys, and so many folders
 const foldersMost = 50000; // folders whose keys are counted
