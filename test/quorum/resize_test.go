@@ -195,7 +195,7 @@ func (o *operator) addShard(old *shard) {
 	o.awaitWhole()
 	o.insist("the new master has slots", func() string {
 		at := o.awaitMaster(sh)
-		return o.manage(at, "rebalance", at.address(), "--use-empty-masters", "--resume")
+		return o.manage(at, "rebalance", at.address(), "--use-empty-masters", "--resume", "--force") // toggle-aof makes shards differ
 	})
 }
 
@@ -212,7 +212,7 @@ func (o *operator) removeShard(sh *shard) {
 			return ""
 		}
 		at := o.awaitMaster(pick(o.random, others))
-		return fmt.Sprint("the others have ", served, " slots. ", o.manage(at, "drain", at.address(), o.awaitMaster(sh).id(), "--resume"))
+		return fmt.Sprint("the others have ", served, " slots. ", o.manage(at, "drain", at.address(), o.awaitMaster(sh).id(), "--resume", "--force"))
 	})
 	for len(sh.nodes) > 0 {
 		replicas := sh.without(sh.master()) // the replicas of a deleted master would follow another one
