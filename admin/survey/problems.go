@@ -323,7 +323,7 @@ func (d *diagnosis) replication(g *Group, n *Node) {
 	d.loneMaster(g, n)
 	fullSyncs := func(k *mark) int64 { return k.fullSyncs }
 	lagging := slices.IndexFunc(g.Replicas, func(address string) bool { return d.Node(address).State == Answers && d.Node(address).Link != "up" })
-	span := min(syncsWithin, m.at.Sub(m.refusedAt))                 // the attempts of replicas that refuse an empty dataset are no loop
+	span := min(syncsWithin, m.at.Sub(m.refusedAt))                        // the attempts of replicas that refuse an empty dataset are no loop
 	departed := max(m.largestReplicaCount(span)-int64(len(g.Replicas)), 0) // each of them may have needed a synchronization
 	// Backups count as full resyncs, too. A replica in a loop either never comes online, or asks for a partial resync each time.
 	recurs := m.grown(syncsCalmAfter, fullSyncs) > 0 && m.grown(span, func(k *mark) int64 { return k.badPsyncs })-departed > 1
