@@ -66,6 +66,9 @@ func TestMasterWithReplicas(t *testing.T) {
 	wait.For(t, "the other replica follows the new master", func() bool { return first.follows(second) })
 	second.want("kept", "GET", "a")
 	p.awaitProblem(second.address() + " has replaced it")
+	p.await("the dashboard sees the other replica follow", func(now *survey.Overview) bool {
+		return slices.ContainsFunc(now.Groups, func(g *survey.Group) bool { return g.Master == second.address() && len(g.Replicas) == 1 })
+	})
 	p.act(act.Request{Action: "remove", Node: master.address()})
 	now := p.awaitWell(group(second.address(), first.address()))
 	if want := second.address() + " was promoted to master"; !slices.ContainsFunc(now.Events, func(e survey.Event) bool { return strings.HasPrefix(e.Says.Error(), want) }) {
