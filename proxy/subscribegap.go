@@ -42,7 +42,7 @@ type traffic struct {
 
 const (
 	busyPause = 100 * time.Millisecond
-	busyCount = 10
+	busyCount = 100
 	// busyFor is how long after its last message a connection counts as busy. That to a silent host ends only after the failover.
 	busyFor = 15 * time.Second
 )

@@ -189,7 +189,7 @@ func TestCrashAmongMessagesDisconnectsTheirSubscribers(t *testing.T) {
 		p := l.deployProxied("cluster --sync, app-proxy", ms)
 		crashing := p.masterOf("{a}")
 		plain, otherShard, publisher := p.dial("SUBSCRIBE {a}"), p.dial("SSUBSCRIBE {b}"), p.dial()
-		for range 20 {
+		for range 120 {
 			p.say(publisher, "PUBLISH {a} often")
 			p.wantNext(plain, "message {a} often")
 		}
