@@ -125,9 +125,9 @@ func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 		}
 		return nil, text.Say(question, shown, strings.Join(addresses, ", "))
 	}
-	// A silent server must not hold back the replies of the others for long.
 	spec := commands().Lookup([]byte(words[0]))
-	mayWait := len(addresses) == 1 || spec != nil && spec.MayBlock || name == "wait" || name == "waitaof"
+	awaitsKeys, awaitsReplicas := spec != nil && spec.MayBlock, name == "wait" || name == "waitaof"
+	mayWait := awaitsKeys || awaitsReplicas || len(addresses) == 1 // else a silent server would hold back the replies of the others
 	answers, errs := make([]Answer, len(addresses)), make([]error, len(addresses))
 	reach.Each(len(addresses), func(i int) {
 		answers[i].Node = addresses[i]
