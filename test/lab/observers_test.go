@@ -188,11 +188,21 @@ func (v *viewing) startRacer(subscribe, publish string) {
 		}
 		channel := fmt.Sprint(subscribe, observedTags[n%len(observedTags)], n)
 		s := o.subscribe(channel, []string{subscribe, channel + strings.Repeat("-", 6*kB), channel})
+		conn, done := o.conn, make(chan struct{})
+		go func() { // a disconnect is timed when it comes, however long a failover holds the PUBLISH
+			defer close(done)
+			for len(s.received) == 0 && o.receive(s) {
+			}
+		}()
 		time.Sleep(ms)
+		closedAt := notYet
 		if worker.publish(publish, channel, channel, n).outcome != acked.Acknowledged {
-			return
+			closedAt = o.now()
+			conn.Close()
 		}
-		for len(s.received) == 0 && o.receive(s) {
+		<-done
+		if s.ended >= closedAt { // that was no disconnect by the proxy
+			s.ended = notYet
 		}
 	})
 }
