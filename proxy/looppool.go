@@ -149,7 +149,9 @@ func (b *loopPool) use(l *layout) {
 		before, b.group.HeldUntil = b.group.Masters, b.loop.now()
 	}
 	b.layout, b.group.Settings = l, l.settings
+	formerMasters := b.group.Masters
 	b.findBackends()
+	b.channels.noteReplaced(formerMasters)
 	for _, p := range before {
 		if b.deposed(p) {
 			p.Depose(func() bool { return b.deposed(p) })

@@ -71,10 +71,10 @@ type channels struct {
 	advancedAt int64 // when the loop has last sent subscriptions, or a server has answered one
 	loggedAt   int64 // when the log was last told of a gap; 0: never
 
-	usesStandbys bool                // a server has said that it can send only its own messages
-	barriers     []*barrier          // the oldest first
-	succession   timer.Timer         // calls checkSuccession
-	lastIdle     *backend.Subscriber // whose server has become idle last
+	usesStandbys bool             // a server has said that it can send only its own messages
+	barriers     []*barrier       // the oldest first
+	succession   timer.Timer      // calls checkSuccession
+	lastIdle     *backend.Backend // the server that has become idle last
 }
 
 // subscriberState is what channels knows of one subscriber connection.
@@ -117,10 +117,10 @@ func (c *channels) belongs(t topic, e *backend.Subscriber) bool {
 	switch {
 	case c.listeners[t] == nil && c.expected[t] == 0:
 		return false
-	case st.hasOrigin() && !c.isCopied(t, e):
+	case st.hasOrigin() && !t.isCopied(e.Conn.Backend):
 		return true
-	case t.kind == shardTopic && e.Conn.Backend.Server.InCluster: // only one node accepts it
-		return c.loopPool.masterOf([]byte(t.name)) == e.Conn.Backend
+	case t.needsSlot(e.Conn.Backend): // only one node accepts it
+		return c.isRoutedTo(t, e)
 	}
 	return st.carries
 }
@@ -142,7 +142,7 @@ func (c *channels) sync(t topic, e *backend.Subscriber) {
 		st.has[t] = st.answered + uint64(len(st.asked)) + 1
 	} else {
 		if t.kind == shardTopic && st.confirms(t) { // if there are subscribers, their channel has moved, and its last messages may be on their way
-			c.disconnect(t, e, everybody)
+			c.disconnect(t, e.Conn.Backend, everybody)
 		}
 		delete(st.has, t)
 		word = t.kind.prefix() + "unsubscribe"
@@ -318,13 +318,16 @@ func (j *job) awaitConfirmation(topics []topic, names [][]byte, by *ticket) (ref
 	lacks := func(e *backend.Subscriber) bool {
 		return slices.ContainsFunc(topics, func(t topic) bool { return c.belongs(t, e) && !stateOf(e).confirms(t) })
 	}
+	isSlow := func(e *backend.Subscriber) bool { return !c.answersSoon(e.Conn.Backend) }
 	for try := 0; len(topics) > 0; try++ {
 		tried, all := b.layout, c.subscribersFor(topics[0].kind, names)
-		prompt := slices.DeleteFunc(slices.Clone(all), func(e *backend.Subscriber) bool { return !c.answersSoon(e.Conn.Backend) })
-		if slices.ContainsFunc(prompt, lacks) {
+		someSlow := slices.ContainsFunc(all, isSlow)
+		// A shard channel is also awaited at the other masters, unless they are slow: its slot may be about to arrive there.
+		prompt := slices.DeleteFunc(c.subscribersFor(channelTopic, nil), func(e *backend.Subscriber) bool { return isSlow(e) || !lacks(e) })
+		if len(prompt) > 0 {
 			j.catchUp(prompt)
 		}
-		if len(prompt) < len(all) && slices.ContainsFunc(all, lacks) {
+		if someSlow && slices.ContainsFunc(all, lacks) {
 			by.release()
 			j.catchUp(all)
 		}
@@ -430,7 +433,7 @@ func (c *channels) receivedPush(e *backend.Subscriber, v *resp.Value) {
 	case word == "sunsubscribe" && st.confirms(topic{shardTopic, t.name}): // the node has given the slot away
 		t.kind = shardTopic
 		delete(st.has, t)
-		c.disconnect(t, e, everybody)
+		c.disconnect(t, e.Conn.Backend, everybody)
 		c.resyncSoon()
 	case !isMessage, !st.confirms(t), event && (isMark(channel) || isMark(text)):
 		// A message of a subscription that has ended is not for the clients of the next one, who would see a gap behind it.
@@ -439,7 +442,6 @@ func (c *channels) receivedPush(e *backend.Subscriber, v *resp.Value) {
 	case !e.Conn.Backend.Server.InCluster || event || kind == shardTopic:
 		c.deliverInOrder(e, t, v.AppendWire(nil))
 	case st.carries:
-		st.traffic.note(c.loopPool.loop.net.Now)
 		c.copies.heard(e, t, v)
 	}
 }
@@ -461,7 +463,7 @@ func (c *channels) answered(e *backend.Subscriber, refusal []byte) {
 
 	delete(st.has, t)
 	if c.dependsOn(t, e) {
-		c.disconnect(t, e, thoseWhoRely)
+		c.disconnect(t, e.Conn.Backend, thoseWhoRely)
 	}
 	for _, by := range c.listeners[t] {
 		if !by.finished && c.isMaster(e) {

@@ -12,12 +12,13 @@ import (
 // A server's subscriber gets every message, or its connection ends. The proxy keeps that promise: it disconnects the subscribers of a
 // topic when the subscription at a server that the topic depends on
 //
-//   - ends, because messages may have been on their way, or
-//   - begins late, after the clients have had their confirmation or a request has passed it: the server has restarted, is new, or was silent.
+//   - ends, because messages may have been on their way,
+//   - begins late, after the clients have had their confirmation or a request has passed it: the server has restarted, is new, or was silent, or
+//   - has not begun when the server is replaced, although that server has been up meanwhile.
 //
 // Without a cluster, every topic depends on every master, since a script can publish on any channel. In a cluster, keyspace events do, and
 // a shard channel depends on its master. Other messages reach all masters, so one connection without a gap is enough for them,
-// unless a master fails among many messages: it replies to a publisher a moment before it has told the others.
+// unless a master fails: it replies to a publisher a moment before it has told the others.
 
 // coverage is what a subscriber connection is known to have heard.
 type coverage struct {
@@ -30,35 +31,13 @@ type coverage struct {
 	leaving timer.Timer // see keep
 	overlap timer.Timer // calls endOverlap
 
-	owned   map[topic]bool // the subscribed shard channels whose master the server has been
-	traffic traffic
-}
-
-// traffic says whether a connection has carried many ordinary messages of a cluster.
-type traffic struct {
-	count  int   // of the messages in a row that were less than busyPause apart
-	lastAt int64 // time of the newest one
-}
-
-const (
-	busyPause = 100 * time.Millisecond
-	busyCount = 100
-	// busyFor is how long after its last message a connection counts as busy. That to a silent host ends only after the failover.
-	busyFor = 15 * time.Second
-)
-
-func (tr *traffic) note(now int64) {
-	if now-tr.lastAt >= int64(busyPause) {
-		tr.count = 0
-	}
-	tr.count, tr.lastAt = tr.count+1, now
+	owned map[topic]bool // the subscribed shard channels whose master the server has been
 }
 
 // mayHaveKeptMessages reports whether the server of a connection that has ended may have failed with acknowledged messages.
-func (c *channels) mayHaveKeptMessages(e *backend.Subscriber) bool {
+func mayHaveKeptMessages(e *backend.Subscriber) bool {
 	st := stateOf(e)
-	failed := st.origin == originSource || !st.hasOrigin() && e.Conn.Lost
-	return failed && st.traffic.count >= busyCount && c.loopPool.loop.now()-st.traffic.lastAt < int64(busyFor)
+	return st.origin == originSource || !st.hasOrigin() && e.Conn.Lost
 }
 
 // eventPrefixes are the beginnings of the channels of keyspace events.
@@ -84,8 +63,21 @@ func (t topic) mayBeEvent() bool {
 }
 
 // isCopied reports whether all messages of a topic reach all masters, as the ordinary ones of a cluster do.
-func (c *channels) isCopied(t topic, e *backend.Subscriber) bool {
-	return e.Conn.Backend.Server.InCluster && t.kind != shardTopic && !t.mayBeEvent()
+func (t topic) isCopied(p *backend.Backend) bool {
+	return p.Server.InCluster && t.kind != shardTopic && !t.mayBeEvent()
+}
+
+// needsSlot reports whether only the shard of one slot has the messages of a topic.
+func (t topic) needsSlot(p *backend.Backend) bool { return p.Server.InCluster && t.kind == shardTopic }
+
+// isRoutedTo reports whether the pool's requests can cause a message of a topic at a server, and no other server would send it. That
+// holds for a master of the layout even if it has said that it is idle: a replica accepts SPUBLISH.
+func (c *channels) isRoutedTo(t topic, e *backend.Subscriber) bool {
+	p := e.Conn.Backend
+	if t.needsSlot(p) {
+		return c.loopPool.masterOf([]byte(t.name)) == p
+	}
+	return c.isMaster(e) && !t.isCopied(p)
 }
 
 // dependsOn reports whether a message of a topic may come on one connection and on no other.
@@ -97,10 +89,10 @@ func (c *channels) dependsOn(t topic, e *backend.Subscriber) bool {
 		return false
 	case copied && st.carries && c.otherCopy(t, e) == nil:
 		return true
-	case c.isCopied(t, e), st.origin == originIdle:
+	case t.isCopied(p), st.origin == originIdle:
 		return false
-	case t.kind == shardTopic && p.Server.InCluster && st.hasOrigin():
-		return c.loopPool.masterOf([]byte(t.name)) == p || !c.isMaster(e) && (st.nodeID == "" || st.owned[t])
+	case t.needsSlot(p) && st.hasOrigin():
+		return c.isRoutedTo(t, e) || !c.isMaster(e) && (st.nodeID == "" || st.owned[t])
 	}
 	return true
 }
@@ -151,8 +143,8 @@ func (c *channels) endOverlap(st *subscriberState) {
 
 // confirmed is called when a server has begun to send the messages of a topic.
 func (c *channels) confirmed(t topic, e *backend.Subscriber) {
-	if c.dependsOn(t, e) {
-		c.disconnect(t, e, thoseWhoRely)
+	if c.dependsOn(t, e) || stateOf(e).origin == originIdle && c.isRoutedTo(t, e) {
+		c.disconnect(t, e.Conn.Backend, thoseWhoRely)
 	} else if t.kind != shardTopic && e == c.copies.primary && c.isReliedOn(t) && c.otherCopy(t, e) != nil {
 		c.copies.promote(c.otherCopy(t, e))
 	}
@@ -186,19 +178,42 @@ func (c *channels) endCoverage(e *backend.Subscriber) {
 	if b.group.Ended || b.loop.proxy.context.Err() != nil {
 		return
 	}
-	kept := c.mayHaveKeptMessages(e)
+	if e.Works {
+		e.Conn.Backend.UnsubscribedAt = b.loop.now()
+	}
+	kept := mayHaveKeptMessages(e)
 	for t := range st.has {
 		switch {
 		case !c.dependsOn(t, e) && !(kept && t.kind != shardTopic):
 		case st.confirms(t):
-			c.disconnect(t, e, everybody)
+			c.disconnect(t, e.Conn.Backend, everybody)
 		case e.Works:
-			c.disconnect(t, e, thoseWhoRely)
+			c.disconnect(t, e.Conn.Backend, thoseWhoRely)
 		}
 	}
 	if !slices.ContainsFunc(c.List(), func(other *backend.Subscriber) bool { return stateOf(other).gapless }) {
 		for _, other := range c.ByBackend { // whoever has been there for the gap is gone
 			stateOf(other).gapless = stateOf(other).carries
+		}
+	}
+}
+
+// noteReplaced is called when the loop has a new layout, with the masters of the one before. A master that restarts and is replaced at
+// once can take messages before the loop has subscribed there again, and no late confirmation shows that gap.
+func (c *channels) noteReplaced(former []*backend.Backend) {
+	b := c.loopPool
+	for _, p := range former {
+		if p.Server == nil || slices.Contains(b.group.Masters, p) || !p.Server.ReachedSince(p.UnsubscribedAt) {
+			continue
+		}
+		e := c.ByBackend[p]
+		for t := range c.listeners {
+			switch {
+			case t.isCopied(p), e != nil && stateOf(e).confirms(t): // its messages have come
+			case t.needsSlot(p) && slices.Contains(former, b.masterOf([]byte(t.name))): // it belongs to another shard
+			default:
+				c.disconnect(t, p, thoseWhoRely)
+			}
 		}
 	}
 }
@@ -215,7 +230,7 @@ const (
 const gapLogInterval = 10 * time.Second
 
 // disconnect ends the connections of the subscribers of a topic, who may have missed a message of a server.
-func (c *channels) disconnect(t topic, e *backend.Subscriber, whom victims) {
+func (c *channels) disconnect(t topic, p *backend.Backend, whom victims) {
 	if t == (topic{channelTopic, invalidationChannel}) { // tracking.go tells its subscribers of gaps
 		return
 	}
@@ -229,7 +244,7 @@ func (c *channels) disconnect(t topic, e *backend.Subscriber, whom victims) {
 	if now := b.loop.now(); closed && (c.loggedAt == 0 || now-c.loggedAt >= int64(gapLogInterval)) {
 		c.loggedAt = now
 		b.loop.proxy.log.Warningf("Pool %s: disconnecting subscribers that may have missed messages of server %s. "+
-			"If it has not failed or restarted, check its client-output-buffer-limit for the class pubsub", b.pool.name, e.Conn.Backend.Server.Title)
+			"If it has not failed or restarted, check its client-output-buffer-limit for the class pubsub", b.pool.name, p.Server.Title)
 	}
 }
 

@@ -94,7 +94,7 @@ func (c *channels) originChanged(e *backend.Subscriber, origin originState) {
 	}
 	c.resyncAfter(0)
 	c.loopPool.loop.timers.Set(&c.succession, c.loopPool.loop.now()+int64(successionMax))
-	c.lastIdle = e
+	c.lastIdle = e.Conn.Backend
 }
 
 // checkSuccession disconnects the subscribers of a master that has become idle, unless the loop listens at a source for all keys.
@@ -102,7 +102,7 @@ func (c *channels) checkSuccession() {
 	for _, p := range c.loopPool.group.Masters {
 		if e := c.ByBackend[p]; e == nil || !e.Works || stateOf(e).origin == originIdle {
 			for t := range c.listeners {
-				if !c.isCopied(t, c.lastIdle) {
+				if !t.isCopied(c.lastIdle) {
 					c.disconnect(t, c.lastIdle, thoseWhoRely)
 				}
 			}

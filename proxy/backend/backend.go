@@ -16,6 +16,8 @@ type Backend struct {
 	InLayout  bool    // the Owner has the server as a master or a replica now
 	SampleKey []byte  // for the Owner: a key that the server had lately
 
+	UnsubscribedAt int64 // for the Owner: when its last working subscriber connection has ended; 0 if none has
+
 	Shared []*Conn            // connections that clients share, one of each kind
 	spare  []*Conn            // private connections that no client has at the moment
 	Open   map[*Conn]struct{} // all connections that are not broken

@@ -112,6 +112,7 @@ func (k *Conn) Admit() {
 	}
 	a := &k.Backend.away
 	k.state, k.readyAt = ready, k.Backend.Group.Loop.Now()
+	k.Backend.Server.reachedAt.Store(k.readyAt)
 	a.reply, a.slow, a.rejects = nil, false, false
 	k.startSending()
 	k.wakeWaiters()

@@ -13,7 +13,7 @@ import (
 	"kvorum/client/resolve"
 )
 
-// Server is a server of a pool. All event loops share it, and only Failing, checking and open change.
+// Server is a server of a pool. All event loops share it, and only the fields from Failing on change.
 type Server struct {
 	Name      string // the server's name in the file; "" in a cluster
 	Address   string // HOST:PORT, or the path of a Unix socket
@@ -27,7 +27,12 @@ type Server struct {
 	checking atomic.Bool // see Conn.suspectServer
 	open     openBackends
 	dataset  knownDataset
+
+	reachedAt atomic.Int64 // when a connection has last become ready
 }
+
+// ReachedSince reports whether a connection of any event loop has become ready after a time.
+func (s *Server) ReachedSince(at int64) bool { return s.reachedAt.Load() > at }
 
 // Health counts the failures of a server on all event loops, in order to eject it.
 type Health interface {

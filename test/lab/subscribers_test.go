@@ -154,7 +154,8 @@ func TestWaitForASubscribeIsBounded(t *testing.T) {
 	})
 }
 
-// A crash disconnects the subscribers whose messages only that master had, and they can subscribe again at once.
+// A crash disconnects the subscribers whose messages that master may have kept, and they can subscribe again at once. It may have
+// acknowledged a PUBLISH on any channel that no other node has heard of.
 func TestCrashDisconnectsThoseWhoMayMissMessages(t *testing.T) {
 	runEach(t, proxyRoutes, func(l *Lab, route string) {
 		p := l.deployProxied(route, ms)
@@ -168,33 +169,39 @@ func TestCrashDisconnectsThoseWhoMayMissMessages(t *testing.T) {
 		Kill(crashing)
 		p.wantNext(events, "closed")
 		p.wantNext(shard, "closed")
-		began := time.Now()
-		if l.isClustered() {
-			p.dial("SUBSCRIBE again")
-			if took := time.Since(began); took > 100*ms {
-				l.Errorf("a new subscription takes %v", took)
-			}
-			p.dial("SPUBLISH "+kept+" on", "PUBLISH "+lost+" on")
-			p.wantNext(otherShard, "smessage "+kept+" on")
-			p.wantNext(plain, "message "+lost+" on")
-		} else {
-			p.wantNext(plain, "closed")
+		p.wantNext(plain, "closed")
+		if !l.isClustered() {
+			return
 		}
+
+		began := time.Now()
+		plain = p.dial("SUBSCRIBE " + lost)
+		if took := time.Since(began); took > 100*ms {
+			l.Errorf("a new subscription takes %v", took)
+		}
+		shard = p.dial("SSUBSCRIBE " + lost)
+		p.dial("SPUBLISH "+kept+" on", "PUBLISH "+lost+" on", "SPUBLISH "+lost+" on")
+		p.wantNext(otherShard, "smessage "+kept+" on")
+		p.wantNext(plain, "message "+lost+" on")
+		p.wantNext(shard, "smessage "+lost+" on") // the failover has not disconnected it again
 	})
 }
 
-// A master that fails among many messages may have acknowledged some that no other node has.
-func TestCrashAmongMessagesDisconnectsTheirSubscribers(t *testing.T) {
+// A master that restarts and is replaced at once takes a message before the proxy has subscribed there again.
+func TestMasterThatReturnsBrieflyLeavesNoHiddenGap(t *testing.T) {
 	Run(t, func(l *Lab) {
-		p := l.deployProxied("cluster --sync, app-proxy", ms)
-		crashing := p.masterOf("{a}")
-		plain, otherShard, publisher := p.dial("SUBSCRIBE {a}"), p.dial("SSUBSCRIBE {b}"), p.dial()
-		for range 120 {
-			p.say(publisher, "PUBLISH {a} often")
-			p.wantNext(plain, "message {a} often")
-		}
-		Kill(crashing)
-		p.wantNext(plain, "closed")
+		p := l.deployProxied("cluster --async, app-proxy", ms)
+		master := p.masterOf("{a}")
+		successor := filter(l.Services(Server), func(s *Service) bool { return s != master && s.leader() == master })[0]
+		otherShard := p.dial("SSUBSCRIBE {b}")
+		Kill(master)
+		master.Host.SetLink(l.App.Machine, network.Link{Latency: ms, BytesPerSec: 20 * kB})
+		p.dial("SUBSCRIBE " + strings.Repeat("-", 10*kB)) // it delays the subscriptions behind it
+		subscriber := p.dial("SSUBSCRIBE {a}")
+		startAll(master)
+		p.dial("SPUBLISH {a} missed")
+		successor.Must("CLUSTER", "FAILOVER", "TAKEOVER")
+		p.wantNext(subscriber, "closed")
 		p.dial("SPUBLISH {b} on")
 		p.wantNext(otherShard, "smessage {b} on")
 	})

@@ -134,12 +134,10 @@ func (cs *counters) check(counter *acked.Counter, reply string, now int64) error
 type bystanders struct {
 	c, subscriber, waiter, writer, watcher, cache client
 	lost, kept                                    string // keys of the master that fails, and of another one
-	hasCopies                                     bool   // the other masters have all messages, too, so the subscriber misses none
 }
 
 func startBystanders(t *testing.T, d *deployment, failing, staying int) *bystanders {
 	b := &bystanders{c: d.client(t), subscriber: d.client(t), waiter: d.client(t), watcher: d.client(t), cache: d.client(t)}
-	b.hasCopies = d.cluster
 	b.lost, b.kept = b.c.keyAt("key", failing), b.c.keyAt("key", staying)
 	b.subscriber.Want("SUBSCRIBE "+b.lost, "[subscribe "+b.lost+" 1]")
 	b.waiter.Say("BLPOP {" + b.lost + "}l {" + b.kept + "}l 0")
@@ -162,12 +160,7 @@ func (b *bystanders) check() {
 	b.c.T.Helper()
 	b.c.Want("WAIT 0 0", "0") // the new master may lack the write
 	b.c.Want("GET "+b.lost, "before")
-	if b.hasCopies {
-		b.c.AwaitIs("PUBLISH "+b.lost+" hello", "1")
-		b.subscriber.WantNext("[message " + b.lost + " hello]")
-	} else {
-		b.subscriber.wantClosed()
-	}
+	b.subscriber.wantClosed()
 	b.c.Want("RPUSH {"+b.lost+"}l a", "1")
 	b.waiter.WantNext("[{" + b.lost + "}l a]")
 	b.writer.WantNext("0")

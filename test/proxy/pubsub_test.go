@@ -113,7 +113,7 @@ func TestMessagesWhileAMasterHangs(t *testing.T) {
 	}
 }
 
-// Messages go on while any one master is dead. Without a cluster no other master has copies of its last ones, so clients subscribe again.
+// Messages go on while any one master is dead. No other master need have copies of its last ones, so clients subscribe again.
 func TestMessagesWhileAMasterIsDead(t *testing.T) {
 	t.Parallel()
 	for kind, deploy := range threeMasters {
@@ -125,11 +125,8 @@ func TestMessagesWhileAMasterIsDead(t *testing.T) {
 				n.exchange(60)
 				must(t, d.masters[dead].Kill())
 				awaitIdle(t, d.masters[(dead+1)%3])
-				if !d.cluster {
-					n.subscriber.wantClosed()
-					n = openNewsroom(t, d)
-				}
-				n.exchange(60)
+				n.subscriber.wantClosed()
+				openNewsroom(t, d).exchange(60)
 			})
 		}
 	}
