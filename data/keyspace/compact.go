@@ -10,9 +10,19 @@ import (
 	"kvorum/internal/lockorder"
 )
 
-// sparseFill is the share of live blocks, in percent, below which a span is
-// worth emptying.
-const sparseFill = 50
+// A span is worth emptying if less than sparseFill percent of its blocks are live. In a fragmented arena, whose spans are less than
+// fragmentedFull percent full on average, the limit is fragmentedFill: four bytes are copied at most for each one that comes back.
+const (
+	sparseFill     = 50
+	fragmentedFill = 80
+	fragmentedFull = 88
+)
+
+// A pass walks all keys of its group, which has to pay: a small arena must give back a gainShare of its spans, and gainBytesMin.
+const (
+	gainShare    = 16
+	gainBytesMin = 64 << 10
+)
 
 // sparseBudget bounds the live bytes that one pass sets out to move, since the copies exist beside the originals until a span is empty.
 // The groups of a pass share it, but each may move a sparseShare of its spans' bytes, up to the whole budget.
@@ -78,11 +88,15 @@ type compactor struct {
 	movedKeys, keptKeys int64 // see CompactedKeys
 }
 
-// CompactBegin starts a pass over the next group that has at least minBytes to
-// give back and reports whether there is one.
+// CompactBegin starts a pass over the next group that has at least minBytes, or a gainShare of its
+// spans, to give back and reports whether there is one.
 func (ks *Keyspace) CompactBegin(minBytes int) bool {
 	return ks.compactBegin(minBytes, func(a *mem.Arena, groups int) (fill, bytes int) {
-		return sparseFill, min(max(sparseBudget/groups, int(a.SpanBytes()/sparseShare)), sparseBudget)
+		fill = sparseFill
+		if 100*a.UsedBytes() < fragmentedFull*a.SpanBytes() {
+			fill = fragmentedFill
+		}
+		return fill, min(max(sparseBudget/groups, int(a.SpanBytes()/sparseShare)), sparseBudget)
 	})
 }
 
@@ -147,6 +161,7 @@ func markSparse(a *mem.Arena, groups, minBytes int, aim compactAim) (marked bool
 	if fill == 0 {
 		return false
 	}
+	minBytes = min(minBytes, max(int(a.SpanBytes()/gainShare), gainBytesMin))
 	if a.MarkSparse(fill, bytes) < minBytes {
 		a.UnmarkSparse()
 		return false

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -164,4 +165,25 @@ func BenchmarkCompactStep(b *testing.B) {
 	b.ReportMetric(float64(took[len(took)/2].Nanoseconds()), "ns/median")
 	b.ReportMetric(float64(took[len(took)*99/100].Nanoseconds()), "ns/p99")
 	b.ReportMetric(float64(before)/float64(len(took)), "bytes/step")
+}
+
+// A small dataset has few blocks in each size class of each arena. Its spans must be small and get emptied all the same.
+func TestSmallCacheWithDriftingSizesKeepsItsSpansFull(t *testing.T) {
+	w, r := newWorld(t, 1), rand.New(rand.NewPCG(seed.Of(t), 0))
+	const keys = 12_000
+	for round, meanSize := range []int{1000, 2000, 4000, 2000, 1000} {
+		for i := range keys {
+			if round == 0 || r.IntN(3) == 0 {
+				w.set(0, fmt.Sprint("key", i), strings.Repeat("x", meanSize*3/4+r.IntN(meanSize/2)), NoTTL)
+			}
+		}
+		for passes := 0; passes < 2*GroupCount && w.ks.CompactBegin(1<<20); passes++ {
+			for w.ks.CompactStep(50) {
+			}
+		}
+	}
+	if used, spans := w.ks.UsedBytes(), w.ks.SpanBytes(); 100*used < 75*spans {
+		t.Errorf("%d bytes of blocks take %d bytes of spans", used, spans)
+	}
+	w.check()
 }

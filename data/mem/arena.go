@@ -102,11 +102,12 @@ type Arena struct {
 	emptied   [2]uint64 // bit set of classes whose current span became empty since reuseEmptied ran
 	reused    int       // empty spans that reuseEmptied gave up since the last trim
 
-	cur     [classCount]*span    // by class: the span that Alloc takes blocks from, or &noSpan
-	partial [classCount]spanList // by class: other spans with free blocks
-	spans   [classCount]uint32   // by class: number of spans
-	sparse  spanList             // spans that are being evacuated
-	pages   int64                // pages of all spans
+	cur        [classCount]*span    // by class: the span that Alloc takes blocks from, or &noSpan
+	partial    [classCount]spanList // by class: other spans with free blocks
+	spans      [classCount]uint32   // by class: number of spans
+	classPages [classCount]uint32   // by class: pages of these spans
+	sparse     spanList             // spans that are being evacuated
+	pages      int64                // pages of all spans
 
 	scanClass int    // class whose spans MarkSparse looks at
 	scanLeft  uint32 // spans of scanClass that MarkSparse still has to look at
@@ -280,20 +281,15 @@ func (a *Arena) refill(c uint8) *span {
 	return sp
 }
 
-// warmSpans is the number of spans of a class from which on an arena faults in each new
-// span of the class as a whole: at most an eighth of the class is then resident without
-// being used. One system call for 16 or more pages costs a fraction of as many page faults.
-const warmSpans = 8
-
-// newSpan takes pages for a new span of class c. The first span of a class is
-// small; each of the next ones is twice as large, up to the full size.
+// newSpan takes pages for a new span of class c. One of full size is faulted in as a whole: one system
+// call for 16 or more pages costs a fraction of as many page faults.
 func (a *Arena) newSpan(c uint8) *span {
 	a.reuseEmptied()
 	cl := &tab.classes[c]
-	pages := min(cl.pages, cl.firstPages<<min(a.spans[c], 6))
+	pages := cl.spanPages(a.classPages[c])
 	_, sp, clean := a.takeSpan(pages, true)
 	sp.warm = clean < pages
-	if clean > pages/2 && a.spans[c] >= warmSpans {
+	if clean > pages/2 && a.classPages[c] >= spanShare*cl.pages {
 		sysPopulate(pageAddr(sp.start), uintptr(pages)<<pageShift)
 		sp.warm = true
 	}
@@ -303,6 +299,7 @@ func (a *Arena) newSpan(c uint8) *span {
 	blocks := pages << pageUnitShift / cl.stride
 	sp.end = sp.bump + Handle(blocks*cl.stride)
 	a.spans[c]++
+	a.classPages[c] += pages
 	return sp
 }
 
@@ -351,6 +348,7 @@ func (a *Arena) releaseSpan(id uint32, sp *span) {
 	touched := sp.pages // pages from the start on that may be resident
 	if sp.class != classLarge {
 		a.spans[sp.class]--
+		a.classPages[sp.class] -= sp.pages
 	}
 	if sp.class != classLarge && !sp.warm {
 		touched = (sp.bump + 1<<pageUnitShift - 1).page() - sp.start

@@ -6,9 +6,9 @@ package mem
 // are whole pages.
 //
 // The number of pages of a span is chosen so that its unused tail stays under
-// 2 %; a span has at least 64 KiB and four blocks, at most 512 KiB. The first
-// span of a class in an arena is smaller, and each of the next is twice as large
-// until the full size is reached, so that a nearly empty arena takes little memory.
+// 2 %; a span has at least 64 KiB and four blocks, at most 512 KiB. A class that is
+// small in its arena gets smaller spans, at most a sixteenth of what it holds: compaction
+// frees only whole spans, and the newest one is half empty on average.
 
 const (
 	fineMax    = 128      // up to this size: a class every 8 bytes
@@ -23,6 +23,7 @@ const (
 	spanPagesMin  = 8  // pages of a full-sized span, at least
 	spanPagesMax  = 64 // pages of a full-sized span, at most
 	spanBlocksMin = 4  // blocks of a full-sized span, at least
+	spanShare     = 16 // a span is at most this part of its class in the arena, unless it has the smallest size
 )
 
 // class describes one size class.
@@ -30,7 +31,15 @@ type class struct {
 	size       uint32 // usable bytes of a block
 	stride     uint32 // units from one block to the next
 	pages      uint32 // pages of a full-sized span
-	firstPages uint32 // pages of the first span in an arena
+	firstPages uint32 // pages of the smallest span
+}
+
+// spanPages returns the size of a new span, if the class has so many pages in the arena.
+func (c *class) spanPages(held uint32) uint32 {
+	if held/spanShare >= c.pages {
+		return c.pages
+	}
+	return max(held/spanShare/c.firstPages, 1) * c.firstPages
 }
 
 // classTables are the size classes, and two tables that find the class of a size.

@@ -100,10 +100,12 @@ func TestSpansOfAGrowingClassAreWarm(t *testing.T) {
 		Store8(h, 0, 1)
 		from, to := unpinned(sp.start+1, sp.start+sp.pages) // the system pages that neither the store nor a neighbour has touched
 		resident, all := residentPages(t, from, to-from), int(to-from)<<pageShift/4096
-		if warm := len(seen) > warmSpans; all > 0 && warm != (resident == all) {
+		full := tab.classes[sp.class].pages
+		held := a.classPages[sp.class] - sp.pages // before this span
+		if warm := held >= spanShare*full; all > 0 && warm != (resident == all) {
 			t.Fatalf("span %d: %d of %d pages resident", len(seen), resident, all)
 		}
-		if len(seen) < warmSpans+4 {
+		if held < (spanShare+4)*full {
 			continue
 		}
 		pages, before := int64(sp.pages), heap.dirtyFree+heap.pinned

@@ -4,12 +4,15 @@ import (
 	"sync/atomic"
 
 	"kvorum/base/clock"
+	"kvorum/data/keyspace"
 )
 
 // Compaction moves the records of sparse spans together. One goroutine at a time does it.
 
 const (
+	// compactEveryNs is the pause after a search that found no span to empty. While there are some, each group can get a pass in this time.
 	compactEveryNs  = 1_000_000_000
+	passEveryNs     = compactEveryNs / keyspace.GroupCount
 	compactMinBytes = 1 << 20
 	compactBudget   = 64 // buckets
 	// helpBuckets is the work on compaction that a batch does when holes in spans
@@ -52,7 +55,7 @@ func (k *Maintainer) compact(nowNs, end int64) (more bool) {
 	if !c.on.Load() {
 		next := c.nextNs.Load()
 		tight := k.evictor.tight()
-		if !tight && nowNs < next || !c.nextNs.CompareAndSwap(next, nowNs+compactEveryNs) {
+		if !tight && nowNs < next || !c.nextNs.CompareAndSwap(next, nowNs+passEveryNs) {
 			return false
 		}
 		if s.shrinksByLazyFree() {
@@ -63,6 +66,7 @@ func (k *Maintainer) compact(nowNs, end int64) (more bool) {
 				return false
 			}
 		} else if !s.ks.CompactBegin(compactMinBytes) {
+			c.nextNs.Store(nowNs + compactEveryNs)
 			return false
 		}
 		s.beginCompaction()
