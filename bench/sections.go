@@ -29,7 +29,7 @@ var sections = []section{
 	{"latency", 40, true, latency},
 	{"memory", 100, false, memory},
 	{"connections-memory", 35, false, connectionsMemory},
-	{"steady", 190, true, steadyLoad},
+	{"steady", 380, true, steadyLoad},
 	{"compression-memory", 340, true, compressionMemory},
 	{"compression", 160, true, compressionSpeed},
 	{"json", 45, true, jsonDocuments},

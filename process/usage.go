@@ -58,6 +58,13 @@ func openStatm() *os.File {
 // ResidentBytes returns the memory of the process that is in RAM, 0 where the
 // system does not tell.
 func ResidentBytes() int64 {
+	all, _ := Resident()
+	return all
+}
+
+// Resident returns ResidentBytes, and the anonymous part of them. The rest are pages of files, such as the program's code, which
+// processes share and the system can take back.
+func Resident() (all, anonymous int64) {
 	var f *os.File
 	if shared.Load() {
 		f = openStatm()
@@ -66,17 +73,22 @@ func ResidentBytes() int64 {
 		f = statm()
 	}
 	if f == nil {
-		return 0
+		return 0, 0
 	}
-	var b [32]byte            // the first two of seven numbers: one read fills it
+	var b [48]byte            // the first three of seven numbers: one read fills it
 	n, _ := f.ReadAt(b[:], 0) // io.EOF if the numbers are short
-	_, rest, _ := bytes.Cut(b[:n], []byte{' '})
-	word, _, _ := bytes.Cut(rest, []byte{' '})
-	pages, err := strconv.ParseInt(string(word), 10, 64)
-	if err != nil {
-		return 0
+	var sizes [3]int64        // virtual, resident, and of files
+	rest := b[:n]
+	for i := range sizes {
+		var word []byte
+		word, rest, _ = bytes.Cut(rest, []byte{' '})
+		pages, err := strconv.ParseInt(string(word), 10, 64)
+		if err != nil {
+			return 0, 0
+		}
+		sizes[i] = pages * int64(os.Getpagesize())
 	}
-	return pages * int64(os.Getpagesize())
+	return sizes[1], sizes[1] - sizes[2]
 }
 
 // SystemMemory returns the size of the machine's RAM in bytes; 0 if the system does not tell.

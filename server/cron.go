@@ -84,7 +84,7 @@ func (s *Server) cron() {
 		s.noteMemory(heap)
 		limit.adjust(s.heapCeiling(heap))
 		_, backlogBytes, _ := s.repl.Memory()
-		limit.adjustPercent(heap, backlogBytes)
+		limit.adjustPercent(heap, backlogBytes, s.clock.NowMs())
 		if s.ownsProcess && spare.found(heap, s.goMem.live+s.front.Memory.Bytes()) {
 			debug.FreeOSMemory()
 		}

@@ -19,11 +19,14 @@ import (
 //	                    |------ Go heap ----|
 
 const (
-	// gcPercent lets the Go heap grow to five times its live part between collections. The heap
+	// gcPercent lets the Go heap grow to five times its live part between frequent collections. The heap
 	// is small, because the data are not in it (docs/design/memory-and-collector.md).
 	gcPercent = 400
 	// heapGoalMin is the size to which the heap may grow at gcPercent whatever is in it: see gcPercentFor.
 	heapGoalMin = 40 << 20
+	// slowGCPercent is the most for a heap that has needed no collection for slowGCMs: more headroom would save next to no CPU.
+	slowGCPercent = 100
+	slowGCMs      = 5000
 	// gcPercentMin is for a heap that is nearly all replication backlog. Each collection still has to sweep it.
 	gcPercentMin = 5
 	// sentinelGCPercent is for a Sentinel, which has all its state in the heap.
@@ -159,6 +162,7 @@ type heapLimit struct {
 	percent    int    // GOGC at present
 	percentMax int    // GOGC of a small heap
 	gcCycles   uint64 // goStats.gcCycles when percent was chosen
+	chosenMs   int64  // and the time
 }
 
 func newHeapLimit(ownsProcess bool, percent int) *heapLimit {
@@ -170,13 +174,18 @@ func newHeapLimit(ownsProcess bool, percent int) *heapLimit {
 	return l
 }
 
-// adjustPercent chooses GOGC once after each collection. Later, goStats.scanBytes would count the new garbage as well.
-func (l *heapLimit) adjustPercent(f goStats, backlogBytes int64) {
-	if l.off || f.gcCycles == l.gcCycles {
-		return
+// adjustPercent chooses GOGC once after each collection: later, goStats.scanBytes would count the new garbage as well. It lowers GOGC if
+// the next collection is long in coming.
+func (l *heapLimit) adjustPercent(f goStats, backlogBytes, nowMs int64) {
+	percent := l.percent
+	switch {
+	case l.off:
+	case f.gcCycles != l.gcCycles:
+		l.gcCycles, l.chosenMs = f.gcCycles, nowMs
+		percent = gcPercentFor(f, backlogBytes, l.percentMax)
+	case nowMs-l.chosenMs >= slowGCMs:
+		percent = min(percent, slowGCPercent)
 	}
-	l.gcCycles = f.gcCycles
-	percent := gcPercentFor(f, backlogBytes, l.percentMax)
 	if percent != l.percent {
 		l.percent = percent
 		debug.SetGCPercent(percent)

@@ -198,7 +198,7 @@ const (
 // noteMemory keeps a sample for INFO, and tells the engine how much memory the process takes. If
 // this is more than the limit, it returns free pages to the system at once.
 func (s *Server) noteMemory(f goStats) {
-	rss := process.ResidentBytes()
+	rss, anonymous := process.Resident()
 	s.stats.sampled.Store(&sampledStats{goHeap: f, residentBytes: rss})
 	limit := s.eng.Settings().Memory.Max
 	stream, backlog, conns := s.repl.Memory()
@@ -214,9 +214,9 @@ func (s *Server) noteMemory(f goStats) {
 	replies := s.front.Memory.TakeReplyPeak()
 	counted := s.goMem.note(f, s.front.Memory.BaseBytes()+replies+stream+conns) + stream + conns
 	if s.ownResident == 0 {
-		s.ownResident = max(rss-st.Resident, 0)
+		s.ownResident = max(anonymous-st.Resident, 0)
 	}
-	resident := rss - st.Resident - s.ownResident
+	resident := anonymous - st.Resident - s.ownResident
 	replyLive, replyResident := s.replyHeap.note(repliesAsWorking(replies), f, s.goMem.grown(), resident)
 	workingLive, workingResident := s.working.note(declared, f, s.goMem.grown()-replyLive, resident-replyResident)
 	s.eng.NoteMemory(counted-replyLive-workingLive, resident-replyResident-workingResident, stream-backlog+conns)
@@ -228,7 +228,7 @@ func (s *Server) noteMemory(f goStats) {
 		s.goMem.collectedMs += since
 		runtime.GC() // garbage of clients must not cause the eviction of keys
 	}
-	if excess := rss - s.ownResident - limit; limit > 0 && excess > 0 {
+	if excess := anonymous - s.ownResident - limit; limit > 0 && excess > 0 {
 		mem.Purge(min(excess, purgeMax))
 	}
 }
@@ -238,6 +238,7 @@ func (s *Server) noteMemory(f goStats) {
 func (s *Server) settleHeap() {
 	if s.ownsProcess {
 		runtime.GC()
+		process.UnmapStartupPages()
 	}
 	s.noteAvailable(process.AvailableMemory())
 	s.noteAddressSpace()

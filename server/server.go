@@ -84,7 +84,7 @@ type Server struct {
 	goMem          goMemory    // used by cron only
 	working        workingHeap // used by cron only
 	replyHeap      workingHeap
-	ownResident    int64        // resident bytes of the process without data, when it was empty; used by cron only
+	ownResident    int64        // anonymous bytes of the process without data, when it was empty; used by cron only
 	available      atomic.Int64 // bytes of memory that this process can have; 0 if it is not known
 	heapSpace      atomic.Int64 // bytes of address space for Go's heap; 0 without ulimit -v
 	availableFixed atomic.Bool  // a test has set available

@@ -67,17 +67,28 @@ func parseProcessCPU(stat []byte) (ownNs, reapedNs int64, err error) {
 // Resident returns the exact resident memory of a process. The kernel walks through its page
 // tables for this, so it must not be used while latency is measured.
 func Resident(pid int) (int64, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
+	size, err := rollup(pid, "Rss:")
 	if err != nil {
 		return ResidentFast(pid)
 	}
+	return size, nil
+}
+
+// Anonymous returns the part of Resident that no file backs, at the same cost.
+func Anonymous(pid int) (int64, error) { return rollup(pid, "Anonymous:") }
+
+func rollup(pid int, label string) (int64, error) {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
+	if err != nil {
+		return 0, err
+	}
 	for line := range strings.Lines(string(b)) {
-		if f := strings.Fields(line); len(f) >= 2 && f[0] == "Rss:" {
+		if f := strings.Fields(line); len(f) >= 2 && f[0] == label {
 			kb, err := strconv.ParseInt(f[1], 10, 64)
 			return kb << 10, err
 		}
 	}
-	return 0, fmt.Errorf("proc: no Rss in smaps_rollup of %d", pid)
+	return 0, fmt.Errorf("proc: no %s in smaps_rollup of %d", label, pid)
 }
 
 // ResidentFast returns the resident memory from the kernel's counters. It is wrong by a few pages

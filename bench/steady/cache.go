@@ -11,6 +11,7 @@ import (
 type cache struct {
 	random       *rand.Rand
 	periodRounds int
+	scale        int    // multiplies cacheBytes and writesPerRound
 	noise        string // the values are parts of it, so that they do not compress
 
 	entries []cacheEntry
@@ -28,12 +29,12 @@ const (
 	readsPerWrite                = 2
 )
 
-func newCache(random *rand.Rand, period time.Duration) *cache {
+func newCache(random *rand.Rand, period time.Duration, scale int) *cache {
 	noise := make([]byte, 1<<20)
 	for i := range noise {
 		noise[i] = byte(random.Uint32())
 	}
-	return &cache{random: random, periodRounds: max(int(period/roundTime), 1), noise: string(noise)}
+	return &cache{random: random, periodRounds: max(int(period/roundTime), 1), scale: scale, noise: string(noise)}
 }
 
 func (e cacheEntry) key() string { return name("cache:%d", e.number) }
@@ -61,15 +62,15 @@ func (c *cache) deleteOne(p *pipeline) {
 
 // fill writes the sizes of a whole period, as a cache has them that has run for long.
 func (c *cache) fill(p *pipeline) {
-	for c.bytes < cacheBytes {
+	for c.bytes < c.scale*cacheBytes {
 		c.write(p, c.random.IntN(c.periodRounds))
 	}
 }
 
 func (c *cache) round(p *pipeline, round int) {
-	for range writesPerRound {
+	for range c.scale * writesPerRound {
 		c.write(p, round)
-		for c.bytes > cacheBytes {
+		for c.bytes > c.scale*cacheBytes {
 			c.deleteOne(p)
 		}
 		for range readsPerWrite {

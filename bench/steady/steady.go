@@ -51,6 +51,7 @@ type Load struct {
 type Options struct {
 	Period   time.Duration // of the drift of the cache's sizes. Spans of time that are to be compared must be multiples of it
 	Rankings int           // large sorted sets that ZUNIONSTORE replaces in each round of 50 ms
+	Scale    int           // multiplies the size of the cache and its rate; 0 counts as 1
 	Seed     uint64
 }
 
@@ -60,7 +61,7 @@ func Start(ctx context.Context, d *Deployment, o Options) (*Load, error) {
 		return nil, err
 	}
 	random := func(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(o.Seed, stream)) }
-	parts := []part{newCache(random(1), o.Period), &queues{}, &leaderboards{random(2), o.Rankings}, &streams{}, &sessions{random: random(3)}}
+	parts := []part{newCache(random(1), o.Period, max(o.Scale, 1)), &queues{}, &leaderboards{random(2), o.Rankings}, &streams{}, &sessions{random: random(3)}}
 	pipelines := make([]*pipeline, len(parts))
 	for i, part := range parts {
 		pipelines[i] = newPipeline(ctx, d)
