@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"strings"
@@ -261,8 +262,8 @@ func (f *Frontend) EncryptAccepted(ctx context.Context, conn net.Conn) (net.Conn
 	}
 	remote := conn.RemoteAddr()
 	conn, err := client.EncryptAccepted(ctx, conn, e.Peer)
-	if err != nil && f.mayLog(&f.lastHandshakeMs, acceptLogMs) {
-		f.Log.Warningf("Error accepting cluster node connection from %s: %s", remote, handshakeProblem(err))
+	if err != nil {
+		f.logHandshake(errors.Is(err, io.EOF), "Error accepting cluster node connection from %s: %s", remote, handshakeProblem(err))
 	}
 	return conn, err
 }
@@ -302,10 +303,18 @@ func (f *Frontend) admitHandshake(handshakes int) bool {
 }
 
 // handshakeFailed logs why a client could not connect with TLS.
-// COMPAT: accept-errors: at most one line per acceptLogMs.
 func (f *Frontend) handshakeFailed(err error, remote, local string) {
-	if f.mayLog(&f.lastHandshakeMs, acceptLogMs) {
-		f.Log.Warningf("Error accepting a client connection: %s (addr=%s laddr=%s)", handshakeProblem(err), remote, local)
+	hungUp := errors.As(err, new(netloop.NoHelloError))
+	f.logHandshake(hungUp, "Error accepting a client connection: %s (addr=%s laddr=%s)", handshakeProblem(err), remote, local)
+}
+
+// logHandshake warns of a failed handshake, unless the other side has only connected and hung up, as the probes of fast failover do.
+// COMPAT: accept-errors: at most one warning per acceptLogMs.
+func (f *Frontend) logHandshake(hungUp bool, format string, args ...any) {
+	if hungUp {
+		f.Log.Verbosef(format, args...)
+	} else if f.mayLog(&f.lastHandshakeMs, acceptLogMs) {
+		f.Log.Warningf(format, args...)
 	}
 }
 

@@ -635,7 +635,7 @@ func (c *Conn) sysWriting() bool { return false }
 // sysInWrite returns 0: a write ends before the loop does anything else.
 func (c *Conn) sysInWrite() int { return 0 }
 
-func (c *Conn) sysUnacknowledged() (bytes int, known bool) { return sock.SendQueue(c.fd) }
+func (c *Conn) sysAcks() sock.Acks { return sock.ReadAcks(c.fd) }
 
 func (c *Conn) sysRetransmissions() int { return sock.Retransmits(c.fd) }
 

@@ -499,7 +499,7 @@ func (c *Conn) sysFD() int {
 	return descriptorOf(c.socket)
 }
 
-func (c *Conn) sysUnacknowledged() (bytes int, known bool) { return sock.Unacknowledged(c.socket) }
+func (c *Conn) sysAcks() sock.Acks { return sock.AcksOf(c.socket) }
 
 func (c *Conn) sysRetransmissions() int { return sock.Retransmissions(c.socket) }
 

@@ -32,12 +32,6 @@ func Send(fd int32, b []byte) int {
 	return int(n)
 }
 
-// SendQueue is Unacknowledged for a descriptor.
-func SendQueue(fd int32) (bytes int, known bool) {
-	queued, err := unix.IoctlGetUint32(int(fd), unix.SIOCOUTQ)
-	return int(queued), err == nil
-}
-
 // Retransmits is Retransmissions for a descriptor.
 func Retransmits(fd int32) int {
 	info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)

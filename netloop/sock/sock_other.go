@@ -26,8 +26,8 @@ func result(n int, err error) int {
 	return n
 }
 
-// SendQueue is Unacknowledged for a descriptor. Only Linux is asked.
-func SendQueue(int32) (bytes int, known bool) { return 0, false }
-
 // Retransmits is Retransmissions for a descriptor. Only Linux is asked.
 func Retransmits(int32) int { return 0 }
+
+// ReadAcks is AcksOf for a descriptor. Only Linux is asked.
+func ReadAcks(int32) Acks { return Acks{} }

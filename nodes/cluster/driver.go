@@ -18,6 +18,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/client/resolve"
 	"kvorum/nodes/driver"
+	"kvorum/nodes/probe"
 	rules "kvorum/rules/cluster"
 )
 
@@ -72,6 +73,7 @@ type Options struct {
 type Driver struct {
 	o       Options
 	machine *rules.Machine
+	prober  probe.Prober
 
 	mu        sync.Mutex // guards the fields below, and the machine
 	core      *driver.Core[rules.ServerView, rules.Event, rules.Action]
@@ -94,6 +96,7 @@ type Driver struct {
 // New returns a Driver that does not run yet.
 func New(o Options) *Driver {
 	d := &Driver{o: o, machine: o.Machine, links: make(map[rules.LinkID]*busConn), hasten: make(chan struct{}, 1)}
+	d.prober.Resolver, d.prober.Source = o.Resolver, o.Source
 	d.jobs.init()
 	d.writes.init()
 	d.syncs.init()

@@ -12,6 +12,8 @@ import (
 	"kvorum/base/logx"
 	"kvorum/client"
 	"kvorum/client/resolve"
+	"kvorum/netloop/sock"
+	"kvorum/nodes/probe"
 	rules "kvorum/rules/cluster"
 	"kvorum/rules/cluster/bus"
 )
@@ -75,6 +77,29 @@ func (w world) dial(to rules.Dial) {
 			return rules.LinkUp{Link: l.id, Local: local, Remote: remote}
 		})
 	})
+}
+
+// checkDelivery is a goroutine that carries out a CheckDelivery.
+func (d *Driver) checkDelivery(c rules.CheckDelivery) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	checked := rules.DeliveryChecked{Node: c.Node}
+	if l := d.links[c.Link]; l != nil && l.conn != nil {
+		checked.Delivery = probe.Delivery(sock.AcksOf(l.conn))
+	}
+	if !d.ended {
+		d.core.Step(d.o.NowMs(), checked)
+	}
+}
+
+// probe is a goroutine that carries out a Probe.
+func (d *Driver) probe(p rules.Probe) {
+	result, ok := d.prober.Probe(p.IP, p.Port)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if ok && !d.ended {
+		d.core.Step(d.o.NowMs(), rules.Probed{Node: p.Node, Result: result})
+	}
 }
 
 // accept takes the connections of other nodes.

@@ -18,6 +18,10 @@ func (w world) Do(a rules.Action) {
 	switch a := a.(type) {
 	case rules.Dial:
 		w.dial(a)
+	case rules.CheckDelivery:
+		w.start(func() { w.checkDelivery(a) })
+	case rules.Probe:
+		w.start(func() { w.probe(a) })
 	case rules.HangUp:
 		w.hangUp(a.Link)
 	case rules.Send:

@@ -12,6 +12,7 @@ import (
 	"kvorum/client"
 	"kvorum/client/resolve"
 	"kvorum/netloop"
+	"kvorum/nodes/probe"
 	"kvorum/resp"
 	rules "kvorum/rules/sentinel"
 )
@@ -108,15 +109,11 @@ func (d *Driver) dialTCP(host string, port int, limit time.Time) (conn net.Conn,
 
 // probe is a goroutine that carries out a Probe.
 func (d *Driver) probe(p rules.Probe) {
-	conn, _, err := d.dialTCP(p.Host, p.Port, time.Now().Add(time.Duration(p.TimeoutMs)*time.Millisecond))
-	if err != nil {
-		return
-	}
-	_ = conn.Close() // nothing was written
+	result, ok := d.prober.Probe(p.IP, p.Port)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.closed {
-		d.core.Step(d.now(), rules.Probed{Host: p.Host, Port: p.Port})
+	if ok && !d.closed {
+		d.core.Step(d.now(), rules.Probed{Probe: p, Result: result})
 		d.wake()
 	}
 }
@@ -205,20 +202,13 @@ func (w world) send(id rules.LinkID, words []string) {
 	l.requests = resp.AppendCommandStrings(l.requests, words...)
 }
 
-// checkDelivery has the loop carry out a CheckDelivery, unless requests from before it have not even been written.
-func (w world) checkDelivery(c rules.CheckDelivery) {
-	if l := w.links.open[c.Link]; l != nil && l.conn != nil && len(l.requests) == 0 {
-		w.links.checks = append(w.links.checks, c)
-	}
-}
-
 // checkDeliveries carries out the waiting checks. On the loop, with the mutex held.
 func (d *Driver) checkDeliveries() {
 	for len(d.links.checks) > 0 {
 		c := d.links.checks[0]
 		d.links.checks = d.links.checks[1:]
-		if l := d.links.open[c.Link]; l != nil && l.conn.Delivered() {
-			d.core.Step(d.now(), rules.Delivered(c))
+		if l := d.links.open[c.Link]; l != nil && l.conn != nil {
+			d.core.Step(d.now(), rules.DeliveryChecked{Link: c.Link, Delivery: probe.Delivery(l.conn.Acks())})
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"kvorum/client/resolve"
 	"kvorum/config"
 	"kvorum/netloop"
+	"kvorum/nodes/probe"
 	"kvorum/resp"
 	rules "kvorum/rules/sentinel"
 )
@@ -46,12 +47,13 @@ type Options struct {
 
 // Driver runs one Sentinel.
 type Driver struct {
-	o     Options
-	net   *netloop.Server
-	loop  *netloop.Loop
-	log   logger
-	names names
-	tasks sync.WaitGroup // goroutines that start has started
+	o      Options
+	net    *netloop.Server
+	loop   *netloop.Loop
+	log    logger
+	names  names
+	prober probe.Prober
+	tasks  sync.WaitGroup // goroutines that start has started
 
 	// These fields belong to the loop.
 	replies  *resp.ReplyParser
@@ -88,6 +90,7 @@ func newDriver(o Options, m Machine) (*Driver, error) {
 		return nil, err
 	}
 	d.net, d.loop = server, server.Loops()[0]
+	d.prober.Resolver, d.prober.Source = o.Resolver, o.Source
 	d.log.init(o.Log)
 	d.names.init(d.askSystem, d.start)
 	d.links.open = make(map[rules.LinkID]*serverConn)

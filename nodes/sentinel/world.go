@@ -39,7 +39,7 @@ func (w world) Do(a rules.Action) {
 	case rules.Probe:
 		w.start(func() { w.probe(a) })
 	case rules.CheckDelivery:
-		w.checkDelivery(a)
+		w.links.checks = append(w.links.checks, a)
 	case rules.HangUp:
 		w.hangUp(a.Link)
 	case rules.Send:

@@ -8,6 +8,7 @@ import (
 
 	"kvorum/netloop/sock"
 	"kvorum/proxy/timer"
+	"kvorum/rules/crash"
 )
 
 // A server that has left the layout may still owe replies. Ending its connections makes these writes ambiguous, and waiting holds their
@@ -15,7 +16,8 @@ import (
 // takes no fixed time. So the proxy waits as long as the server answers PING on another connection. A silent or busy one does not.
 //
 // That says nothing about a connection that TCP has backed off during an outage: its requests are still on their way, and the server
-// holds no replies back. Such a connection gets only the grace period.
+// holds no replies back. Such a connection gets only the grace period. One whose host has acknowledged nothing for as long as it takes to
+// suspect a master gets none: that silence is probably why the server was replaced.
 
 const (
 	// DeposedGrace is how long a former master has for its last replies, or for a first sign of life.
@@ -80,6 +82,8 @@ func (d *deposal) endLate(now int64) (owing *Conn) {
 		case k.state != ready:
 			late = (first || last) && (!k.Idle() || len(k.waiters) > 0)
 		case k.Idle():
+		case k.isUnacknowledged(now):
+			late = true
 		case last || k.blocks || k.backedOff():
 			late = now-max(k.Since(), d.since) >= int64(DeposedGrace)
 		case !k.Kind.Replica:
@@ -92,12 +96,29 @@ func (d *deposal) endLate(now int64) (owing *Conn) {
 	return owing
 }
 
+// isUnacknowledged reports whether the host of a connection that is ready has long acknowledged nothing, although TCP has repeated its
+// requests.
+func (k *Conn) isUnacknowledged(now int64) bool {
+	const silence = crash.SilenceMs * time.Millisecond
+	if now-k.Since() < int64(silence) {
+		return false
+	}
+	acks, repeats := k.tcpState()
+	return acks.Awaited && acks.Age >= silence+acks.RoundTrip && repeats > 0
+}
+
 // backedOff reports whether the requests of a connection that is ready wait for a distant retransmission.
 func (k *Conn) backedOff() bool {
+	_, repeats := k.tcpState()
+	return repeats >= sock.BackedOff
+}
+
+func (k *Conn) tcpState() (acks sock.Acks, repeats int) {
 	if k.shared != nil {
-		return sock.Retransmissions(k.shared.member.Conn()) >= sock.BackedOff
+		conn := k.shared.member.Conn()
+		return sock.AcksOf(conn), sock.Retransmissions(conn)
 	}
-	return k.socket.Retransmissions() >= sock.BackedOff
+	return k.socket.Acks(), k.socket.Retransmissions()
 }
 
 // ping asks for a sign of life, unless a PING is under way, or the pool has no failovers.

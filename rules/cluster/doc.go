@@ -32,6 +32,7 @@
 //	yield.go         a master that answers, but cannot serve
 //	group.go         shards with min-sync-replicas
 //	fastfailover.go  repl-fast-failover: a crash is suspected before the node timeout
+//	silence.go       the same for a host that is lost
 //	site.go          the roles of nodes in two sites
 //	fence.go         generations
 //	standby.go       how far a standby has caught up; sites in INFO and nodes.conf

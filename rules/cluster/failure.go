@@ -20,7 +20,9 @@ const (
 type detection struct {
 	checkAt    int64   // time before which no node has been silent for too long, unless the state changes
 	suspects   int     // nodes that are flagged MaybeDown
-	unreported []*Node // nodes flagged MaybeDown since the last message to all masters
+	unreported []*Node // nodes that were flagged MaybeDown, or lost a provisional flag, since the last message to all masters
+	withdrawn  []*Node // those of the second kind, which the gossip must mention
+	awaited    []*Node // masters whose hosts are watched (silence.go)
 	delayed    []delayedFail
 }
 
@@ -115,6 +117,14 @@ func (m *Machine) watchNodes() {
 
 // doubt notes that a node has not answered for the node timeout, or seems to have crashed.
 func (m *Machine) doubt(n *Node) {
+	if n.provisional {
+		n.provisional = false
+		m.todo |= doState
+	}
+	m.flagMaybeDown(n)
+}
+
+func (m *Machine) flagMaybeDown(n *Node) {
 	if !n.is(bus.MaybeDown | bus.Down) {
 		n.Flags |= bus.MaybeDown
 		m.detection.suspects++
@@ -161,7 +171,7 @@ func (m *Machine) convict(n *Node) {
 
 func (m *Machine) markDown(n *Node) {
 	n.Flags = n.Flags&^bus.MaybeDown | bus.Down
-	n.failedAt = m.now
+	n.failedAt, n.provisional = m.now, false
 	m.noteOutage()
 	m.changed(doState | doElection)
 }
@@ -232,7 +242,7 @@ func (m *Machine) updateHealth() {
 	for _, n := range m.list {
 		if n.votes() {
 			h.size++
-			if !n.is(bus.Down | bus.MaybeDown) {
+			if n.provisional || !n.is(bus.Down|bus.MaybeDown) {
 				reachable++
 			}
 			if n == m.self || n.heardAt != 0 {

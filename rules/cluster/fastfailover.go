@@ -41,7 +41,7 @@ func (m *Machine) watchCrash(e LinkDown) {
 	n := l.node
 	n.crash.Ended(m.now, l.open, e.Refused)
 
-	gone := n.crash.Suspected() && n.in == nil // a crash also closes the connection that the node has made
+	gone := n.crash.Refuses() && n.in == nil // a crash also closes the connection that the node has made
 	if !gone || n.is(bus.MaybeDown|bus.Down) || !m.isReplaceableByGroup(n) || !m.allFailOverFast() {
 		return
 	}
@@ -55,7 +55,7 @@ func (m *Machine) isReplaceableByGroup(n *Node) bool {
 	survivors, candidates := 0, 0
 	for _, r := range n.replicas {
 		isMember := r.member || r == m.self && m.server.Group.InGroup
-		if !isMember || r.is(bus.MaybeDown|bus.Down) || r.crash.Suspected() {
+		if !isMember || r.is(bus.MaybeDown|bus.Down) || r.crash.Refuses() {
 			continue
 		}
 		survivors++

@@ -20,10 +20,12 @@ func (m *Machine) gossip(t bus.Type, to *Node) []byte {
 	ages := len(m.list)/bus.GossipLen + 1 // capacity for them, counted in entries
 	introduced := m.introductionsFor(to)
 	b := m.header(t, max(wanted, 0)+m.detection.suspects+len(introduced)+ages+1)
-	for _, n := range introduced {
-		if n != to && m.nodes[n.ID] == n && !n.is(bus.Myself|bus.Handshake|bus.NoAddress|bus.MaybeDown) {
-			n.gossiped = m.pings
-			b = m.appendGossipAbout(b, n)
+	for _, mentioned := range [...][]*Node{introduced, m.detection.withdrawn} {
+		for _, n := range mentioned {
+			if n != to && m.nodes[n.ID] == n && !n.is(bus.Myself|bus.Handshake|bus.NoAddress|bus.MaybeDown) {
+				n.gossiped = m.pings
+				b = m.appendGossipAbout(b, n)
+			}
 		}
 	}
 	if to != nil && to.master != nil && to.master != m.self && to.master.gossiped != m.pings &&

@@ -167,6 +167,11 @@ func (m *Machine) askMasters() {
 	if shortest < m.settings.Timeout {
 		m.wakeAt = min(m.wakeAt, max(m.lease.renewAt, m.now+tickMs)) // the usual time between two checks is too long
 	}
+	m.pingMasters(missing, hasAnswered)
+}
+
+// pingMasters pings so many masters that neither owe an answer nor have given one.
+func (m *Machine) pingMasters(missing int, hasAnswered func(*Node) bool) {
 	if missing <= 0 {
 		return
 	}

@@ -230,6 +230,7 @@ func (m *Machine) ping(l *busLink, t bus.Type) {
 	}
 	if t == bus.Ping && !l.inbound() {
 		l.node.pingSent = m.now
+		m.noteAsked(l.node)
 	}
 	if t != bus.Pong {
 		if l.asks == 0 {

@@ -108,6 +108,10 @@ func (m *Machine) Step(now int64, s ServerView, e Event) {
 		if m.IsCopy() {
 			m.hangUp(m.links[e.Link])
 		}
+	case DeliveryChecked:
+		m.deliveryChecked(e)
+	case Probed:
+		m.probed(e)
 	case *Received:
 		m.receive(e)
 	}
@@ -126,6 +130,7 @@ func (m *Machine) Tick(now int64, s ServerView) {
 		m.finish()
 		return
 	}
+	m.watchSilence()
 	m.pingSome()
 	m.askMasterPosition()
 	m.watchBlank()
@@ -190,6 +195,7 @@ func (m *Machine) finish() {
 	if m.todo&doAlarm != 0 {
 		m.todo &^= doAlarm
 		m.spreadDoubts()
+		m.detection.withdrawn = nil
 	}
 	if m.todo&doState != 0 {
 		m.todo &^= doState

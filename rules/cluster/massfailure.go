@@ -45,7 +45,7 @@ func (m *Machine) delaysRedial(n *Node) bool {
 	if !m.crowded() || n.dials == 0 || n.heardAt >= n.dialedAt {
 		return false
 	}
-	if m.settings.FastFailover && !n.crash.Suspected() && !n.unreachable() {
+	if m.settings.FastFailover && !n.crash.Refuses() && !n.unreachable() {
 		return false // watchCrash counts the refusals
 	}
 	return m.now-n.dialedAt < min(int64(len(m.list))*redialMsPerNode, m.settings.Timeout/redialsMin)

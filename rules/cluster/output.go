@@ -4,6 +4,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/slot"
 	"kvorum/rules/cluster/bus"
+	"kvorum/rules/crash"
 	"kvorum/rules/machine"
 )
 
@@ -27,6 +28,19 @@ type HangUp struct{ Link LinkID }
 type Send struct {
 	Link   LinkID
 	Packet []byte
+}
+
+// CheckDelivery asks TCP about the packets of a connection to a node, which may be closed or 0. DeliveryChecked follows.
+type CheckDelivery struct {
+	Node bus.ID
+	Link LinkID
+}
+
+// Probe makes a TCP connection to a node, without TLS, and closes it. Probed may follow.
+type Probe struct {
+	Node bus.ID
+	IP   string
+	Port int
 }
 
 // Show has commands use the present View.
@@ -53,14 +67,16 @@ type DataAction struct {
 	Slots *slot.Set
 }
 
-func (Dial) action()       {}
-func (HangUp) action()     {}
-func (Send) action()       {}
-func (Show) action()       {}
-func (Lease) action()      {}
-func (DataAction) action() {}
-func (Message) action()    {}
-func (Notice) action()     {}
+func (Dial) action()          {}
+func (HangUp) action()        {}
+func (Send) action()          {}
+func (CheckDelivery) action() {}
+func (Probe) action()         {}
+func (Show) action()          {}
+func (Lease) action()         {}
+func (DataAction) action()    {}
+func (Message) action()       {}
+func (Notice) action()        {}
 
 // pending is what the machine wants to have done and nobody has taken yet.
 type pending struct {
@@ -144,7 +160,7 @@ type Notice struct {
 	Text  string
 }
 
-// Event is something that has happened: LinkUp, LinkDown, Accepted, or *Received.
+// Event is something that has happened: LinkUp, LinkDown, Accepted, DeliveryChecked, Probed or *Received.
 type Event interface{ event() }
 
 // LinkUp says that a Dial has succeeded. Local and Remote are IP addresses.
@@ -166,6 +182,18 @@ type Accepted struct {
 	Local, Remote string
 }
 
+// DeliveryChecked is the answer to a CheckDelivery.
+type DeliveryChecked struct {
+	Node bus.ID
+	crash.Delivery
+}
+
+// Probed is the result of a Probe.
+type Probed struct {
+	Node   bus.ID
+	Result crash.ProbeResult
+}
+
 // Received is a packet that a connection has delivered.
 type Received struct {
 	Link   LinkID
@@ -175,7 +203,9 @@ type Received struct {
 // EndedLink implements machine.Ending.
 func (e LinkDown) EndedLink() machine.LinkID { return e.Link }
 
-func (LinkUp) event()    {}
-func (LinkDown) event()  {}
-func (Accepted) event()  {}
-func (*Received) event() {}
+func (LinkUp) event()          {}
+func (LinkDown) event()        {}
+func (Accepted) event()        {}
+func (*Received) event()       {}
+func (DeliveryChecked) event() {}
+func (Probed) event()          {}

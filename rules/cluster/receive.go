@@ -86,6 +86,10 @@ func (m *Machine) hear(n *Node) {
 	n.notRedis = p.Pardons || p.Flags&bus.LightHeaders != 0
 	n.fast = p.Fast
 	n.crash.Answered()
+	m.reviewSilence(n)
+	if n.pingSent != 0 {
+		m.noteAsked(n)
+	}
 	m.noteStartup(n)
 	m.learnTimeout(n)
 	m.compareClocks(n)
@@ -277,6 +281,7 @@ func (m *Machine) moveTo(n *Node, ip string, first, other, busPort int) {
 // answered notes a Pong.
 func (m *Machine) answered(n *Node) {
 	n.pongAt, n.pingSent, n.dials = m.now, 0, 0
+	n.crash.StopWaiting()
 	n.heardUnixMs = 0 // what others and nodes.conf have said is older, or comes from a wrong clock
 	switch {
 	case n.is(bus.MaybeDown) && m.now < m.crashLoopDeadline(n):

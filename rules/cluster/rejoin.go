@@ -45,7 +45,8 @@ func (m *Machine) discardSuspicions() {
 		}
 		n.excusedAt, n.reports = m.now, nil
 		if n.is(bus.MaybeDown) {
-			n.Flags &^= bus.MaybeDown
+			n.Flags, n.provisional = n.Flags&^bus.MaybeDown, false
+			n.crash.StopWaiting()
 			m.changed(doState)
 		}
 	}

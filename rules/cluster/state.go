@@ -218,6 +218,8 @@ type Node struct {
 
 	fast         bool // the node says that it has repl-fast-failover
 	crash        crash.Detector
+	awaited      bool // the node is in detection.awaited
+	provisional  bool // the node is flagged MaybeDown only because its host seems lost (silence.go)
 	startup      startup
 	condition    serving.Reason // whether a node of this shard can serve, by its last packet
 	diskFailedAt int64          // time of its last packet that reported a failed disk; 0: none has

@@ -1,20 +1,23 @@
-// Package crash tells from the fate of connections that a server's process has probably ended while its host runs. Sentinels and cluster
-// nodes use it to suspect a synchronous master before their timeout.
+// Package crash tells from the fate of connections why a server does not answer. Sentinels and cluster nodes use it to suspect a
+// synchronous master before their timeout, and Sentinels also to spare a busy server.
 //
-//	the server answers ─► its side closes the connection ─► each new one is refused, for WindowMs ─► Suspected
+//	the process has ended   its side closes the connection, and new ones are refused, for RefusalMs      Refuses
+//	the host is lost        its kernel acknowledges no request and accepts no connection, for SilenceMs  IsSilent (silence.go)
+//	the process is stalled  its kernel does either                                                       neither
 //
-// A firewall or a Kubernetes Service can cause the same while the server still serves others. So a suspicion may only begin an election
-// that is safe anyway, and must never shorten a lease. A proxy that accepts connections and closes them causes no suspicion.
+// A firewall, a Kubernetes Service or a partition can cause the same while the server still serves others. So a suspicion may only begin
+// an election that is safe anyway, and must never shorten a lease. A proxy that accepts connections for the server causes no suspicion.
 package crash
 
-// WindowMs is how long connections must be refused. It is shorter than the default min-sync-lease, which a successor waits for anyway.
-const WindowMs = 300
+// RefusalMs is how long connections must be refused. It is shorter than the default min-sync-lease, which a successor waits for anyway.
+const RefusalMs = 300
 
 // Detector watches the connections to one server. The zero value suspects nothing. Times are milliseconds, and not 0.
 type Detector struct {
 	answered  bool  // the server has answered at some time
 	since     int64 // beginning of the present series of refusals; 0: no connection was closed since the last answer
 	refusedAt int64
+	silence   silence
 }
 
 // Answered notes that the server has sent something.
@@ -28,7 +31,10 @@ func (d *Detector) Ended(now int64, wasOpen, refused bool) {
 	case wasOpen && d.answered, d.since != 0:
 		d.since = now
 	}
+	if wasOpen && !d.IsSilent() {
+		d.StopWaiting() // no reply is expected any more
+	}
 }
 
-// Suspected reports whether the server seems to have crashed.
-func (d *Detector) Suspected() bool { return d.since != 0 && d.refusedAt-d.since >= WindowMs }
+// Refuses reports whether the server's process seems to have ended.
+func (d *Detector) Refuses() bool { return d.since != 0 && d.refusedAt-d.since >= RefusalMs }

@@ -16,7 +16,7 @@ func TestOnlyRefusalsAfterAClosedConnectionAreSuspicious(t *testing.T) {
 				d.Ended(int64(i+1)*100, e == 'c', e == 'r')
 			}
 		}
-		if d.Suspected() != want {
+		if d.Refuses() != want {
 			t.Errorf("%s: suspected is %t", events, !want)
 		}
 	}

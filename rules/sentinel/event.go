@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"kvorum/resp"
+	"kvorum/rules/crash"
 	"kvorum/rules/machine"
 )
 
@@ -25,14 +26,17 @@ type LinkDown struct {
 	Refused bool // the Dial has failed with ECONNREFUSED
 }
 
-// Probed says that a host has accepted the TCP connection of a Probe.
+// Probed is the result of a Probe.
 type Probed struct {
-	Host string
-	Port int
+	Probe
+	Result crash.ProbeResult
 }
 
-// Delivered says that the host has acknowledged all requests before a CheckDelivery, whose fields it repeats.
-type Delivered CheckDelivery
+// DeliveryChecked is the answer to a CheckDelivery.
+type DeliveryChecked struct {
+	Link LinkID
+	crash.Delivery
+}
 
 // Received is a reply or a message that came through a connection. Replies come in the order of the
 // requests. The event is a pointer, because thousands may come per second; it and the bytes of Value
@@ -51,9 +55,9 @@ type Resolved struct {
 // EndedLink implements machine.Ending.
 func (e LinkDown) EndedLink() machine.LinkID { return e.Link }
 
-func (LinkUp) event()    {}
-func (LinkDown) event()  {}
-func (*Received) event() {}
-func (Resolved) event()  {}
-func (Probed) event()    {}
-func (Delivered) event() {}
+func (LinkUp) event()          {}
+func (LinkDown) event()        {}
+func (*Received) event()       {}
+func (Resolved) event()        {}
+func (Probed) event()          {}
+func (DeliveryChecked) event() {}

@@ -6,31 +6,27 @@ import (
 	"kvorum/rules/crash"
 )
 
-// With fast-failover a Sentinel tells three kinds of silence apart, by what happens to new TCP connections:
+// With fast-failover a Sentinel tells three kinds of silence apart, by what the host's kernel does (package rules/crash):
 //
-//	refused      the process has ended          down after crash.WindowMs, if it is a synchronous master
-//	unanswered   the host is absent             down after down-after-milliseconds
-//	accepted     the process is busy, or hangs  down after busyMs, unless down-after-milliseconds is longer
+//	it refuses connections         the process has ended          down after crash.RefusalMs, if it is a synchronous master
+//	nothing                        the host is lost               down after crash.SilenceMs, if it is a synchronous master
+//	it acknowledges, or accepts    the process is busy, or hangs  down after busyMs, unless down-after-milliseconds is longer
 //
-// The kernel accepts connections while a script holds up all replies. So a short timeout need not replace a master that is only busy.
-// Once clients have filled its accept queue it answers no new connection, but still acknowledges the PINGs on an established one. That
-// counts as "accepted", too.
+// Otherwise down-after-milliseconds applies. So a short timeout need not replace a master whose replies a script holds up.
 //
 // A wrong guess costs time and no data: the promoted replica must still win its group's election, and wait for the master's lease.
 
 const (
-	busyMs        = 5000 // the default busy-reply-threshold
-	probesPerWait = 10   // probes of a silent server per down-after-milliseconds: a lost SYN is repeated only after a second
-	fastPings     = 8    // replaces pingsMin
-	splitVoteMs   = 100  // wait for the vote that would decide a split election
+	busyMs      = 5000 // the default busy-reply-threshold
+	fastPings   = 8    // replaces pingsMin
+	splitVoteMs = 100  // wait for the vote that would decide a split election
 )
 
 // presence is what connections tell about a server that does not answer.
 type presence struct {
 	crash       crash.Detector
-	probedAt    int64 // time of the last Probe
 	busyAt      int64 // last time at which the server was silent and its process existed
-	deliveredAt int64 // time of the last unanswered PING that its host has acknowledged
+	deliveredAt int64 // last time at which its host was found to have acknowledged an unanswered PING
 }
 
 // hasFastGroup reports whether the master is synchronous, and this Sentinel and all servers have opted for fast failover.
@@ -45,13 +41,14 @@ func (l *instanceLink) watchCrash(e LinkDown) {
 	}
 }
 
-// hasCrashed reports whether n is a master whose process seems to have ended, and whose group could elect another one.
+// mayBeSuspected reports whether n is a master whose group could elect another one, and has opted to do so early.
+func (n *Node) mayBeSuspected() bool {
+	return n == n.watch.master && n.members > 1 && !n.noElection && n.watch.hasFastGroup()
+}
+
+// hasCrashed reports whether n is such a master, and its process or its host seems to be gone.
 func (n *Node) hasCrashed() bool {
-	w := n.watch
-	if n != w.master || !n.crash.Suspected() || !w.hasFastGroup() {
-		return false
-	}
-	return n.members > 1 && !n.noElection
+	return (n.crash.Refuses() || n.crash.IsSilent()) && n.mayBeSuspected()
 }
 
 // downQuorum returns how many Sentinels must hold the master for down. Before the timeout that is a majority even with a smaller quorum:
@@ -75,44 +72,113 @@ func (n *Node) silenceEnd() int64 {
 	return min(max(since, n.busyAt)+w.DownAfter, since+busyMs)
 }
 
-// probe finds out whether a server is busy that has sent no reply to PING, not even an error, for half of the timeout.
-func (n *Node) probe(p *plan) {
+// noteAsked is called while a server owes the reply to a PING.
+func (n *Node) noteAsked() {
+	if n.watch.sparesBusyServers() || n.mayBeSuspected() {
+		n.crash.Asked(n.watch.machine.now)
+	}
+}
+
+// noteAnswer is called for all that a server sends.
+func (n *Node) noteAnswer() {
+	if n.crash.IsSilent() {
+		n.watch.machine.wake(&n.timer)
+	}
+	n.crash.Answered()
+	if slices.ContainsFunc(n.commands.waiting, func(r request) bool { return r.kind == askPing }) {
+		n.noteAsked()
+	}
+}
+
+// watchSilence asks TCP about a server whose reply is late, until it is down for another reason.
+func (n *Node) watchSilence(p *plan) {
 	w, h := n.watch, &n.health
-	if !w.sparesBusyServers() || h.silentSince == 0 || h.downSince != 0 {
+	m := w.machine
+	if h.downSince != 0 && (!n.crash.IsSilent() || m.now >= n.silenceEnd()) {
+		n.crash.StopWaiting()
 		return
 	}
-	m, period := w.machine, max(w.DownAfter/probesPerWait, redialMin)
-	if p.reached(max(h.silentSince, h.lastReply, n.busyAt)+w.DownAfter/2) && p.reached(n.probedAt+period) {
-		n.probedAt = m.now
-		m.do(Probe{n.Addr.Host, n.Addr.Port, dialMax})
-		p.reached(m.now + period)
+
+	// A busy server must show that it is there in each half of the timeout, also if it has no link or gets few PINGs.
+	lastSign := max(h.silentSince, h.lastReply, n.busyAt)
+	if w.sparesBusyServers() && h.silentSince != 0 && p.reached(lastSign+w.DownAfter/2) {
+		n.crash.Asked(lastSign + max(w.DownAfter/4, redialMin))
+	}
+
+	if at := n.crash.NextCheck(w.DownAfter); at != 0 && p.reached(at) {
+		n.crash.Checking(m.now)
+		p.reached(n.crash.NextCheck(w.DownAfter))
+		if n.commands.open {
+			m.do(CheckDelivery{n.commands.id})
+		} else {
+			n.weighDelivery(crash.Delivery{})
+		}
+	}
+}
+
+func (m *Machine) deliveryChecked(e DeliveryChecked) {
+	if l := m.links[e.Link]; l != nil {
+		l.node.weighDelivery(e.Delivery)
+		m.wake(&l.node.timer)
+	}
+}
+
+// weighDelivery acts on the answer of TCP.
+func (n *Node) weighDelivery(tcp crash.Delivery) {
+	w := n.watch
+	m := w.machine
+	majorityAt := int64(0)
+	if n.mayBeSuspected() {
+		majorityAt = w.majorityHeardSince()
+	}
+	switch n.crash.Checked(m.now, tcp, majorityAt) {
+	case crash.Acknowledged:
+		n.busyAt, n.deliveredAt = max(n.busyAt, m.now-tcp.AckedAgoMs), m.now
+	case crash.NeedsProbe:
+		if n.Addr.IP != "" {
+			m.do(Probe{n.Addr.IP, n.Addr.Port})
+		}
+		if n.mayBeSuspected() && n.crash.NeedsMajority() {
+			w.askMajority()
+		}
+	case crash.Undecided:
+		// The next check decides.
+	}
+}
+
+// majorityHeardSince returns the time since which this Sentinel has heard enough Sentinels for an election, counting itself.
+func (w *Watch) majorityHeardSince() int64 {
+	heardAt := []int64{w.machine.now}
+	for _, p := range w.peers {
+		if p.link != nil {
+			heardAt = append(heardAt, p.link.health.answeredAt)
+		}
+	}
+	return crash.HeardSince(heardAt, w.needed())
+}
+
+// askMajority pings the Sentinels that neither owe a reply nor have just given one.
+func (w *Watch) askMajority() {
+	m := w.machine
+	for _, p := range w.peers {
+		if l := p.link; l != nil && l.open && l.health.pingSent == 0 && m.now-l.health.answeredAt >= crash.FreshMs {
+			l.ping(&l.health, nil)
+		}
 	}
 }
 
 func (m *Machine) probed(e Probed) {
 	for _, w := range m.watches {
 		for _, n := range w.nodes() {
-			if n.Addr.Host == e.Host && n.Addr.Port == e.Port {
+			if n.Addr.IP != e.IP || n.Addr.Port != e.Port {
+				continue
+			}
+			n.crash.Probed(e.Result)
+			if e.Result == crash.Accepted {
 				n.busyAt = m.now
 			}
+			m.wake(&n.timer)
 		}
-	}
-}
-
-// checkDelivery finds out whether the last PING has reached a server that has not answered it. It is called before the next one, when
-// the acknowledgement has had most time.
-func (n *Node) checkDelivery() {
-	m, l := n.watch.machine, n.commands
-	unanswered := slices.ContainsFunc(l.waiting, func(r request) bool { return r.kind == askPing })
-	if unanswered && n.watch.sparesBusyServers() && n.health.downSince == 0 {
-		m.out = append(m.out, Output{Link: l.id, Do: CheckDelivery{l.id, n.health.lastPing}})
-	}
-}
-
-func (m *Machine) delivered(e Delivered) {
-	if l := m.links[e.Link]; l != nil {
-		l.node.deliveredAt = e.SentAt
-		l.node.busyAt = max(l.node.busyAt, e.SentAt)
 	}
 }
 

@@ -33,7 +33,7 @@ func TestMasterWithFullAcceptQueueIsBusy(t *testing.T) {
 	}{
 		"busy":              {acksMs: 10_000, downAfterMs: busyMs},
 		"silent":            {downAfterMs: 2000},
-		"busy, then silent": {acksMs: 1500, downAfterMs: 2600},
+		"busy, then silent": {acksMs: 1500, downAfterMs: 3000},
 		"failing":           {pingError: "NOREPLICAS", acksMs: 10_000, downAfterMs: 2000},
 	} {
 		master := puppetMaster("a", ourData)

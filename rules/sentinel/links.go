@@ -64,8 +64,8 @@ func (m *Machine) Step(nowMs int64, _ machine.Nothing, e Event) {
 		}
 	case Probed:
 		m.probed(e)
-	case Delivered:
-		m.delivered(e)
+	case DeliveryChecked:
+		m.deliveryChecked(e)
 	case Resolved:
 		m.resolved(e)
 	}
@@ -341,6 +341,9 @@ func (l *instanceLink) ping(h *health, w *Watch) {
 		words = w.words("PING")
 	}
 	l.send(request{kind: askPing}, words)
+	if l.node != nil {
+		l.node.noteAsked()
+	}
 	h.lastPing = m.now
 	if h.pingSent == 0 {
 		h.pingSent = m.now
@@ -362,7 +365,7 @@ func (l *instanceLink) received(v *resp.Value) {
 	l.heardAt = m.now
 	n := l.node
 	if n != nil {
-		n.crash.Answered()
+		defer n.noteAnswer() // when the request no longer waits
 	}
 	if n != nil && l == n.messages && (v.Type == '*' || v.Type == '>') {
 		l.message(v)
@@ -489,7 +492,6 @@ func (n *Node) run(p *plan) {
 		period := n.pingPeriod()
 		early, late := int64(0), period/10 // what is due soon goes out together with the PING, and waits a little for it
 		if p.reached(nextPing(h.lastPing, period)) {
-			n.checkDelivery()
 			n.commands.ping(h, w)
 			p.reached(nextPing(m.now, period))
 			early = period / 2
@@ -516,7 +518,7 @@ func (n *Node) run(p *plan) {
 	if m.tiltedAt != 0 {
 		return
 	}
-	n.probe(p)
+	n.watchSilence(p)
 	n.check(p)
 	if n == w.master {
 		w.reinstate(p)

@@ -19,19 +19,14 @@ type Dial struct {
 	TimeoutMs int64
 }
 
-// Probe makes a TCP connection, without TLS, and closes it. Probed follows if that succeeds, and otherwise nothing.
+// Probe makes a TCP connection, without TLS, and closes it. Probed may follow.
 type Probe struct {
-	Host      string // IP address or host name
-	Port      int
-	TimeoutMs int64
+	IP   string
+	Port int
 }
 
-// CheckDelivery asks TCP whether the other host has acknowledged all requests of a connection. Delivered follows if so, and otherwise
-// nothing.
-type CheckDelivery struct {
-	Link   LinkID
-	SentAt int64 // time of the last PING among them
-}
+// CheckDelivery asks TCP about the requests of an open connection. DeliveryChecked follows, unless the connection ends.
+type CheckDelivery struct{ Link LinkID }
 
 // HangUp closes a connection, or gives up a Dial. No LinkDown follows.
 type HangUp struct{ Link LinkID }

@@ -14,6 +14,7 @@ type rejoinStory struct {
 func newRejoinStory(t *testing.T) rejoinStory {
 	const fastGroup = ourData + ourGroup + "sync_fast_failover:1;"
 	r := rejoinStory{master: puppetMaster("a", fastGroup), peer: &puppetServer{runID: firstPeer, votes: "*"}}
+	r.master.acks = true
 	r.servers = watchServers(t, map[string]*puppetServer{"10.0.0.1": r.master, "10.0.0.2": puppetReplica("b", fastGroup), "10.0.0.8": r.peer},
 		"sentinel known-replica m1 10.0.0.2 6379", "sentinel known-sentinel m1 10.0.0.8 26379 "+firstPeer, "sentinel fast-failover m1 yes")
 	r.run(10_000)

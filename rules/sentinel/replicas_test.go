@@ -3,6 +3,7 @@ package sentinel
 import (
 	"cmp"
 	"fmt"
+	"kvorum/rules/crash"
 	"kvorum/rules/machine"
 	"slices"
 	"strings"
@@ -103,9 +104,11 @@ func (s *servers) carryOut() (more bool) {
 		s.m.Step(s.now, machine.Nothing{}, LinkUp{Link: d.Link, Local: s.from, Remote: cmp.Or(s.ips[d.Host], d.Host)})
 	}
 	for _, c := range out.Checks {
-		if server := s.up[s.open[c.Link]]; server != nil && server.acks {
-			s.m.Step(s.now, machine.Nothing{}, Delivered(c))
+		tcp := crash.Delivery{Known: true}
+		if server := s.up[s.open[c.Link]]; server == nil || !server.acks {
+			tcp.Awaited, tcp.AckedAgoMs = true, s.now
 		}
+		s.m.Step(s.now, machine.Nothing{}, DeliveryChecked{c.Link, tcp})
 	}
 	for _, l := range out.Lookups {
 		s.m.Step(s.now, machine.Nothing{}, Resolved{Name: l.Name, IP: s.ips[l.Name]})

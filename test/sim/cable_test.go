@@ -103,6 +103,7 @@ func (c *cable) come() {
 		if c.peer.ended || !to.up {
 			return
 		}
+		r.acknowledge(&c.out, c.owner.id, to.id)
 		if to.frozen || to.busStalled || !r.open(c.owner.id, to.id) {
 			r.after(resendMs, c.come)
 			return

@@ -25,8 +25,9 @@ type conn struct {
 
 // direction is the messages on the way to one end of a connection.
 type direction struct {
-	queue []item
-	last  int64 // time at which the last message arrives
+	queue   []item
+	last    int64 // time at which the last message arrives
+	ackedAt int64 // time at which the receiver's kernel was last heard
 }
 
 // dial connects to another server.

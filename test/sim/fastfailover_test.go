@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"kvorum/internal/need"
+	"kvorum/rules/crash"
 )
 
 // Fast failover with the settings of kvorum init --sync, on three hosts in a LAN: how long writes pause, and what causes no failover.
@@ -164,7 +165,7 @@ func TestFastFailoverOfASilentHost(t *testing.T) {
 	forEachFastTrial(t, func(f *fastTrial) {
 		f.cutHosts(0, 1)
 		f.cutHosts(0, 2)
-		f.expectFailover(2000, 3250) // a proxy adds 250 ms
+		f.expectFailover(crash.SilenceMs, 1200)
 	})
 }
 

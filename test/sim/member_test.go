@@ -242,6 +242,10 @@ func (n field) Do(a cluster.Action) {
 	switch a := a.(type) {
 	case cluster.Dial:
 		n.dial(a)
+	case cluster.CheckDelivery:
+		n.checkDelivery(a)
+	case cluster.Probe:
+		n.probe(a)
 	case cluster.HangUp:
 		n.hangUp(a.Link)
 	case cluster.Send:

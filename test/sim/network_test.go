@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"kvorum/rules/cluster"
+	"kvorum/rules/crash"
 	"kvorum/rules/sentinel"
 )
 
@@ -77,13 +79,51 @@ func (w *world) rejectFalsely(id int, reject func(id int, from ...int)) {
 	w.after(int64(w.rnd.Intn(6000)), func() { w.rejected = nil })
 }
 
-// probe succeeds also at a process that stands still: its kernel accepts the connection.
-func (g *guard) probe(p sentinel.Probe) {
-	w := g.w
+// probe calls accepted if a connection succeeds, as it does also at a process that stands still.
+func (w *world) probe(from, to int, listens func() bool, accepted func()) {
 	w.after(w.delay(), func() {
-		reaches := w.open(g.id, p.Port) && w.open(p.Port, g.id) && !w.rejects(g.id, p.Port)
-		if reaches && !w.nodes[p.Port].dead && !g.frozen {
-			g.step(sentinel.Probed{Host: p.Host, Port: p.Port})
+		if w.open(from, to) && w.open(to, from) && !w.rejects(from, to) && listens() {
+			accepted()
 		}
 	})
+}
+
+// acknowledge is called when a message has reached the receiver's host, whether or not its process reads.
+func (w *world) acknowledge(d *direction, from, to int) {
+	if w.open(from, to) && w.open(to, from) {
+		d.ackedAt = w.now
+	}
+}
+
+// delivery returns what TCP knows about the messages of a direction.
+func (w *world) delivery(d *direction) crash.Delivery {
+	return crash.Delivery{Known: true, Awaited: d.last > d.ackedAt, AckedAgoMs: w.now - d.ackedAt, RoundTripMs: 2 * int64(cmp.Or(w.latencyMax, delayMax))}
+}
+
+func (g *guard) stepUnlessFrozen(e sentinel.Event) {
+	if !g.frozen {
+		g.step(e)
+	}
+}
+
+func (n *member) stepUnlessFrozen(e cluster.Event) {
+	if !n.frozen {
+		n.step(e)
+	}
+}
+
+func (n *member) checkDelivery(check cluster.CheckDelivery) {
+	n.r.after(0, func() {
+		checked := cluster.DeliveryChecked{Node: check.Node}
+		if c := n.links[check.Link]; c != nil && c.peer != nil {
+			checked.Delivery = n.r.delivery(&c.out)
+		}
+		n.stepUnlessFrozen(checked)
+	})
+}
+
+func (n *member) probe(p cluster.Probe) {
+	other := n.r.members[p.Port-busPort]
+	listens := func() bool { return other.up && other.ip == p.IP }
+	n.r.probe(n.id, other.id, listens, func() { n.stepUnlessFrozen(cluster.Probed{Node: p.Node}) })
 }

@@ -168,7 +168,13 @@ func (g outside) Do(a sentinel.Action) {
 	case sentinel.Dial:
 		g.dial(a)
 	case sentinel.Probe:
-		g.probe(a)
+		g.w.probe(g.id, a.Port, func() bool { return !g.w.nodes[a.Port].dead }, func() { g.stepUnlessFrozen(sentinel.Probed{Probe: a}) })
+	case sentinel.CheckDelivery:
+		g.w.after(0, func() {
+			if s := g.sessions[a.Link]; s != nil {
+				g.stepUnlessFrozen(sentinel.DeliveryChecked{Link: a.Link, Delivery: g.w.delivery(&s.there)})
+			}
+		})
 	case sentinel.HangUp:
 		g.hangUp(a.Link)
 	case sentinel.Send:
@@ -304,6 +310,7 @@ func (w *world) come(s *session, d *direction) {
 		if d == &s.back {
 			from, to, still = target, s.from.id, s.from.frozen
 		}
+		w.acknowledge(d, from, to)
 		if still || !w.open(from, to) {
 			w.after(resendMs, func() { w.come(s, d) })
 			return

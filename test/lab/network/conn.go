@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"kvorum/netloop/sock"
 )
 
 var errReset = failure("read", syscall.ECONNRESET)
@@ -22,14 +24,17 @@ type conn struct {
 	local   net.Addr
 	changed sync.Cond
 
-	unsent        []byte
-	ending        error // what follows unsent: io.EOF for a FIN, or errReset
-	transmitting  bool  // a call of transmit is scheduled
-	losses        int   // its failures in a row
-	inFlight      []packet
-	bytesInFlight int
-	received      []byte
-	ended         error // what follows received
+	unsent               []byte
+	ending               error // what follows unsent: io.EOF for a FIN, or errReset
+	transmitting         bool  // a call of transmit is scheduled
+	losses               int   // its failures in a row
+	inFlight             []packet
+	bytesInFlight        int
+	acksInFlight         int
+	ackedAt              time.Time // arrival of the last packet, since each one has an acknowledgement
+	roundTrip, variation time.Duration
+	received             []byte
+	ended                error // what follows received
 
 	shut, closed                bool // for writing; altogether
 	readDeadline, writeDeadline time.Time
@@ -39,12 +44,17 @@ type conn struct {
 type packet struct {
 	data   []byte
 	ending error
+	sentAt time.Time
 }
 
 func connectLocked(from, to *Process, source, target net.Addr) (near, far *conn) {
 	near = &conn{owner: from, local: source, changed: sync.Cond{L: &from.net.mu}}
 	far = &conn{owner: to, local: target, changed: sync.Cond{L: &from.net.mu}, peer: near}
 	near.peer = far
+	for _, c := range []*conn{near, far} {
+		c.ackedAt, c.roundTrip = time.Now(), from.machine.roundTripLocked(to.machine)
+		c.variation = c.roundTrip / 2
+	}
 	from.conns[near], to.conns[far] = true, true
 	return near, far
 }
@@ -125,15 +135,16 @@ func (c *conn) transmit(backoff time.Duration) {
 	peer := c.peer
 	switch w := c.owner.machine.wires[peer.owner.machine]; {
 	case c.closed && peer.closed:
-	case !c.owner.machine.reachesLocked(peer.owner.machine):
+	case !c.owner.machine.reachesLocked(peer.owner.machine), w.loses():
 		c.losses++
-		time.AfterFunc(backoff, func() { c.transmit(min(2*backoff, retransmitMax)) })
+		time.AfterFunc(backoff+w.roundTrip(), func() { c.transmit(min(2*backoff, retransmitMax)) })
 		return
 	case w != nil:
 		c.launchLocked(w)
 		return
 	default:
-		peer.receiveLocked(packet{c.unsent, c.ending})
+		peer.receiveLocked(packet{data: c.unsent, ending: c.ending})
+		c.ackedAt = time.Now()
 	}
 	c.unsent, c.transmitting, c.losses = c.unsent[:0], false, 0
 }
@@ -141,7 +152,7 @@ func (c *conn) transmit(backoff time.Duration) {
 // launchLocked puts the next packet on a wire. The one after it follows when that has left.
 func (c *conn) launchLocked(w *wire) {
 	size, wait := w.enqueue(len(c.unsent))
-	p := packet{data: bytes.Clone(c.unsent[:size])}
+	p := packet{data: bytes.Clone(c.unsent[:size]), sentAt: time.Now()}
 	c.unsent, c.losses = c.unsent[size:], 0
 	if len(c.unsent) == 0 {
 		p.ending = c.ending
@@ -149,7 +160,7 @@ func (c *conn) launchLocked(w *wire) {
 	c.inFlight = append(c.inFlight, p)
 	c.bytesInFlight += size
 
-	time.AfterFunc(wait+w.Latency, func() { c.owner.net.locked(c.landLocked) })
+	time.AfterFunc(wait+w.delay(), func() { c.owner.net.locked(c.landLocked) })
 	time.AfterFunc(wait, func() {
 		c.changed.L.Lock()
 		c.transmitting = len(c.unsent) > 0 || c.ending != p.ending
@@ -167,6 +178,20 @@ func (c *conn) landLocked() {
 	c.inFlight = c.inFlight[1:]
 	c.bytesInFlight -= len(p.data)
 	c.peer.receiveLocked(p)
+
+	back := c.peer.owner.machine.wires[c.owner.machine]
+	delay := back.delay()
+	c.noteRoundTripLocked(time.Since(p.sentAt) + delay)
+	if back.loses() { // the packet is repeated, and acknowledged again
+		delay += retransmitMin + back.roundTrip()
+	}
+	c.acksInFlight++
+	time.AfterFunc(delay, func() {
+		c.owner.net.locked(func() {
+			c.acksInFlight--
+			c.ackedAt = time.Now()
+		})
+	})
 }
 
 func (c *conn) receiveLocked(p packet) {
@@ -175,16 +200,27 @@ func (c *conn) receiveLocked(p packet) {
 		c.sendLocked()
 		return
 	}
-	c.received = append(c.received, p.data...)
+	c.received, c.ackedAt = append(c.received, p.data...), time.Now()
 	c.ended = cmp.Or(c.ended, p.ending)
 	c.shut = c.shut || p.ending == errReset
 	c.changed.Broadcast()
 }
 
-// Unacknowledged returns the bytes that the peer's kernel has not acknowledged, as SIOCOUTQ does.
-func (c *conn) Unacknowledged() (count int) {
-	c.owner.net.locked(func() { count = len(c.unsent) + c.bytesInFlight })
-	return count
+// Acks returns what TCP_INFO tells about acknowledgements.
+func (c *conn) Acks() (acks sock.Acks) {
+	c.owner.net.locked(func() {
+		acks = sock.Acks{
+			Known: true, Awaited: len(c.unsent)+c.bytesInFlight+c.acksInFlight > 0, Age: time.Since(c.ackedAt),
+			RoundTrip: c.roundTrip + 4*c.variation,
+		}
+	})
+	return acks
+}
+
+// noteRoundTripLocked smooths the round trips as RFC 6298 does.
+func (c *conn) noteRoundTripLocked(sample time.Duration) {
+	c.variation += ((c.roundTrip - sample).Abs() - c.variation) / 4
+	c.roundTrip += (sample - c.roundTrip) / 8
 }
 
 // Retransmissions returns how often the unacknowledged bytes have been sent again, as TCP_INFO does.

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"math/rand/v2"
 	"net/netip"
 	"time"
 )
@@ -11,6 +12,9 @@ const packetBytes = 1500
 // Link describes the path between two machines. Both directions are alike, and independent of each other.
 type Link struct {
 	Latency     time.Duration // one way
+	Jitter      time.Duration // up to so much is added to the latency of each packet
+	LossPercent int           // of the packets
+	Rand        *rand.Rand    // for these two; only the network may use it
 	BytesPerSec int           // for all connections together; 0 is no limit
 }
 
@@ -37,13 +41,33 @@ func (w *wire) enqueue(wanted int) (size int, wait time.Duration) {
 	return size, wait
 }
 
+// loses reports whether the next packet is lost. w may be nil, here and below.
+func (w *wire) loses() bool { return w != nil && w.LossPercent > 0 && w.Rand.IntN(100) < w.LossPercent }
+
+// delay returns how long the next packet is on its way.
+func (w *wire) delay() time.Duration {
+	switch {
+	case w == nil:
+		return 0
+	case w.Jitter == 0:
+		return w.Latency
+	}
+	return w.Latency + time.Duration(w.Rand.Int64N(int64(w.Jitter)))
+}
+
+func (w *wire) roundTrip() time.Duration { return w.delay() + w.delay() }
+
+func (m *Machine) roundTripLocked(other *Machine) time.Duration {
+	return 2*latency + m.wires[other].roundTrip()
+}
+
 // roundTrip returns how long the handshake with an address takes.
 func (m *Machine) roundTrip(to netip.Addr) time.Duration {
 	m.net.mu.Lock()
 	defer m.net.mu.Unlock()
-	for other, w := range m.wires {
+	for other := range m.wires {
 		if other.ip == to {
-			return 2 * (latency + w.Latency)
+			return m.roundTripLocked(other)
 		}
 	}
 	return 2 * latency

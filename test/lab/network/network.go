@@ -6,7 +6,7 @@
 //   - Lost data are retransmitted with exponential backoff, so a connection stays silent for a while after its link is back.
 //   - The kernel of a paused process accepts connections and acknowledges data. That of a killed one closes its sockets.
 //   - Data for a closed socket are answered with a reset.
-//   - A Link has a latency, and a bandwidth that its connections share. Without one, machines are 0.2 ms apart and have no limit.
+//   - A Link has a latency, jitter, packet loss, and a bandwidth that its connections share. Without one, machines are 0.2 ms apart and have no limit.
 //
 // It has no IPv6, Unix listeners, keepalive probes or slow start. Any goroutine may call any method: one mutex guards everything.
 package network

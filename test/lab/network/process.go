@@ -141,7 +141,7 @@ func (p *Process) syn(to netip.AddrPort) (net.Conn, error) {
 		return nil, failure("dial", net.ErrClosed)
 	}
 	m := p.machine.routeLocked(to.Addr())
-	if m == nil {
+	if m == nil || p.machine.wires[m].loses() || m.wires[p.machine].loses() {
 		return nil, nil
 	}
 	l := m.listeners[to.Port()]

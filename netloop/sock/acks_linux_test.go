@@ -4,7 +4,6 @@ package sock_test
 
 import (
 	"crypto/tls"
-	"io"
 	"net"
 	"testing"
 	"time"
@@ -13,7 +12,8 @@ import (
 	"kvorum/netloop/sock"
 )
 
-func TestUnacknowledged(t *testing.T) {
+// A process that reads nothing must not look like a lost host.
+func TestNoAckIsAwaitedAtAFullWindow(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -31,15 +31,13 @@ func TestUnacknowledged(t *testing.T) {
 	defer peer.Close()
 
 	chunk := make([]byte, 1<<20)
-	wait.For(t, "bytes beyond the peer's window", func() bool {
+	wait.For(t, "a full window", func() bool {
 		_ = conn.SetWriteDeadline(time.Now().Add(10 * time.Millisecond))
-		_, _ = conn.Write(chunk) // times out when the buffers are full
-		bytes, _ := sock.Unacknowledged(tls.Client(conn, nil))
-		return bytes > 0
+		written, _ := conn.Write(chunk) // times out when the buffers are full
+		return written == 0
 	})
-	go func() { _, _ = io.Copy(io.Discard, peer) }() // ends with the connection
-	wait.For(t, "their acknowledgement", func() bool {
-		bytes, known := sock.Unacknowledged(conn)
-		return known && bytes == 0
+	wait.For(t, "the acknowledgement of what has fitted", func() bool {
+		acks := sock.AcksOf(tls.Client(conn, nil))
+		return acks.Known && !acks.Awaited && acks.RoundTrip > 0
 	})
 }
