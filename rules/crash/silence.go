@@ -179,6 +179,9 @@ func (d *Detector) Probed(result ProbeResult) {
 	s.evidenceMs, s.growing, s.suspected = 0, false, false
 }
 
+// IsProbing reports whether a check has found no sign of life, and none has come since.
+func (d *Detector) IsProbing() bool { return d.silence.probingFrom != 0 }
+
 // IsSilent reports whether the server's host seems to be lost.
 func (d *Detector) IsSilent() bool { return d.silence.suspected }
 

@@ -115,7 +115,7 @@ func (n *Node) exclusion() string {
 		return "the master itself answers at this address; check replica-announce-ip and replica-announce-port"
 	case !n.commands.open:
 		return "there is no connection to it"
-	case m.now-n.health.lastValid > 5*m.timing.PingPeriod:
+	case m.now-n.health.lastValid > 5*m.timing.PingPeriod, n.isLostWithMaster():
 		return "it does not answer"
 	case n.infoAt == 0 || m.now-n.infoAt > infoValid:
 		return "it has not answered INFO recently"

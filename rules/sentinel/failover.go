@@ -311,7 +311,7 @@ func (w *Watch) hasFreshInfo() bool {
 		since = down
 	}
 	for _, n := range w.replicas {
-		if n.commands.open && n.health.downSince == 0 && n.infoAt < since {
+		if n.commands.open && n.health.downSince == 0 && !n.isLostWithMaster() && n.infoAt < since {
 			return false
 		}
 	}

@@ -51,6 +51,13 @@ func (n *Node) hasCrashed() bool {
 	return (n.crash.Refuses() || n.crash.IsSilent()) && n.mayBeSuspected()
 }
 
+// isLostWithMaster reports whether a replica's host shows no sign of life either, after that of the master was lost. The failover need not
+// wait until it counts as down: any member can win the group's election.
+func (n *Node) isLostWithMaster() bool {
+	master := n.watch.master
+	return n != master && master.crash.IsSilent() && n.crash.IsProbing()
+}
+
 // downQuorum returns how many Sentinels must hold the master for down. Before the timeout that is a majority even with a smaller quorum:
 // a firewall may reject one of them.
 func (w *Watch) downQuorum() int {
@@ -72,9 +79,9 @@ func (n *Node) silenceEnd() int64 {
 	return min(max(since, n.busyAt)+w.DownAfter, since+busyMs)
 }
 
-// noteAsked is called while a server owes the reply to a PING.
+// noteAsked is called while a server owes the reply to a PING, or to the INFO that a failover waits for.
 func (n *Node) noteAsked() {
-	if n.watch.sparesBusyServers() || n.mayBeSuspected() {
+	if w := n.watch; w.sparesBusyServers() || n.mayBeSuspected() || w.master.crash.IsSilent() {
 		n.crash.Asked(n.watch.machine.now)
 	}
 }
@@ -140,6 +147,9 @@ func (n *Node) weighDelivery(tcp crash.Delivery) {
 		}
 		if n.mayBeSuspected() && n.crash.NeedsMajority() {
 			w.askMajority()
+		}
+		if n.isLostWithMaster() {
+			m.wake(&w.timer)
 		}
 	case crash.Undecided:
 		// The next check decides.

@@ -53,3 +53,18 @@ func TestMasterWithFullAcceptQueueIsBusy(t *testing.T) {
 		}
 	}
 }
+
+// A zone can take a replica with it, which counts as down only after the timeout.
+func TestReplicaThatIsLostWithItsMasterIsNotChosen(t *testing.T) {
+	const fastGroup = ourData + ourGroup + "sync_fast_failover:1;"
+	master, lost := puppetMaster("a", fastGroup), puppetReplica("b", fastGroup)
+	s := watchServers(t, map[string]*puppetServer{"10.0.0.1": master, "10.0.0.2": lost, "10.0.0.3": puppetReplica("c", fastGroup)},
+		"sentinel known-replica m1 10.0.0.2 6379", "sentinel known-replica m1 10.0.0.3 6379", "sentinel fast-failover m1 yes")
+	s.m.watch("m1").Quorum = 1
+	s.run(10_000)
+	master.mute, lost.mute = true, true
+	s.run(2500)
+	if !strings.Contains(s.log(), "+selected-slave slave 10.0.0.3") {
+		t.Error(s.log())
+	}
+}

@@ -127,6 +127,9 @@ func (n *Node) check(p *plan) {
 	}
 	if down {
 		h.downSince = m.now
+		if n.hasCrashed() && n.crash.IsSilent() {
+			m.logLine(logx.LevelNotice, "The host of "+m.describe(n)+" acknowledges nothing and accepts no connection")
+		}
 		m.noticeOf(w, logx.LevelWarning, "+sdown", m.describe(n), "")
 	} else {
 		h.downSince, n.scriptKilled = 0, false

@@ -357,6 +357,9 @@ func (n *Node) askForInfo() {
 	m := n.watch.machine
 	n.commands.send(request{kind: askInfo}, n.watch.words("INFO"))
 	n.infoSent, n.infoWaits = m.now, true
+	if n.watch.master.crash.IsSilent() {
+		n.noteAsked()
+	}
 }
 
 // received handles a reply or a message.

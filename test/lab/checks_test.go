@@ -129,12 +129,19 @@ func (t *trial) keepsOut(w *writer, a attempt) bool {
 // electionTime is how long a failover may take from its beginning to the promotion.
 const electionTime = 1500 * ms
 
+// silenceTimeout stands for the failure timeout when the host of a synchronous master falls silent.
+const silenceTimeout = 600 * ms
+
 // Check 3: no failover is needless.
 func (t *trial) checkFailovers() {
 	timeout := t.deployment.timeout
 	switch t.fault.pause {
 	case planned, crashed:
 		timeout = 0
+	case silent:
+		if t.deployment.isSynchronous() {
+			timeout = silenceTimeout
+		}
 	case diskFailed:
 		timeout = min(timeout, 3*time.Second)
 	case busy:

@@ -12,6 +12,7 @@
 //	clients_test.go    the kinds of applications
 //	checks_test.go     how a row is checked
 //	load_test.go       slow links, a client that saturates them, and the checks for that
+//	needless_test.go   bad networks that must cause no failover
 //	operations_test.go the sweep of tools
 //	parity_test.go     the same programs (applications_test.go) with and without min-sync-replicas
 //	oneserver_test.go  what programs (observers_test.go) see through a proxy, and its checker (observations_test.go)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"kvorum/internal/need"
+	"kvorum/rules/cluster/bus"
 	"kvorum/rules/crash"
 )
 
@@ -165,7 +166,7 @@ func TestFastFailoverOfASilentHost(t *testing.T) {
 	forEachFastTrial(t, func(f *fastTrial) {
 		f.cutHosts(0, 1)
 		f.cutHosts(0, 2)
-		f.expectFailover(crash.SilenceMs, 1200)
+		f.expectFailover(crash.SilenceMs, 1600) // disks are slow here, and the asynchronous masters ping only twice a second
 	})
 }
 
@@ -224,5 +225,55 @@ func TestFastFailoverLetsAnAsynchronousMasterRestart(t *testing.T) {
 		r.run(downMs)
 		n.restart()
 		r.await("the master takes writes", 1500, n.takesWrites)
+	}
+}
+
+// The suspicions of two watchers count together only while both last.
+func TestFastFailoverForgetsASuspicion(t *testing.T) {
+	forEachFastTrial(t, func(f *fastTrial) {
+		f.cutHosts(0, 1)
+		f.writeFor(1100)
+		clear(f.cut)
+		f.writeFor(250)
+		f.cutHosts(0, 2)
+		f.expectNoFailover("one cut link after the other", 1100)
+	})
+}
+
+func TestFastFailoverSparesTheMasterInAShortOutage(t *testing.T) {
+	forEachFastTrial(t, func(f *fastTrial) {
+		f.cutHosts(0, 1)
+		f.cutHosts(0, 2)
+		f.expectNoFailover("an interruption", 300)
+
+		f.cutHosts(0, 1)
+		f.cutHosts(0, 2)
+		f.cutHosts(1, 2)
+		f.expectNoFailover("an outage of all links", 1200)
+	})
+}
+
+// The third master is flagged FAIL, and is back. So the watcher hears a majority, but has only itself besides the suspect.
+func TestSuspicionOfASilentHostCostsNoMajority(t *testing.T) {
+	t.Parallel()
+	r := newSparseCluster(t, max(*flagSeed, 1), 3, 1, 2)
+	r.latencyMax = lanLatencyMs
+	r.enableFastNodes()
+	watcher, suspect, third := r.members[1], r.members[0], r.members[2]
+	for _, n := range r.members {
+		settings := n.settings()
+		settings.NeedsAllSlots = false
+		n.changeMachine(func() { n.m.Configure(settings) }, nil)
+	}
+	flags := func(n *member) bus.Flags { return watcher.m.Find([]byte(n.nodeID())).Flags }
+
+	third.freeze(true)
+	r.await("the third master is down", 2*clusterTimeout, func() bool { return flags(third)&bus.Down != 0 })
+	third.freeze(false)
+	r.cut[[2]int{suspect.id, watcher.id}] = true
+	r.await("the host is suspected", clusterTimeout*3/4, func() bool { return flags(suspect)&bus.MaybeDown != 0 })
+	r.run(100)
+	if flags(third)&bus.Down == 0 || !watcher.view.OK {
+		r.fail("the third master has the flags %v, and the cluster works for the watcher: %t", flags(third), watcher.view.OK)
 	}
 }
