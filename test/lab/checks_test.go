@@ -88,7 +88,7 @@ func (t *trial) pauseMax() time.Duration {
 // Check 2: each client writes again in time. Its time begins anew while its own connection is silent, or maxclients turns it away.
 // While a master flaps, no outage reaches the failure timeout, and TCP may miss each of its returns. So the time begins with the last outage.
 func (t *trial) checkPauses(w *writer) {
-	var longest time.Duration
+	var longest, longestInFault time.Duration
 	since := w.attempts[0].from
 	worst := since
 	for _, a := range w.attempts {
@@ -101,6 +101,9 @@ func (t *trial) checkPauses(w *writer) {
 		if a.at.Sub(since) > longest {
 			longest, worst = a.at.Sub(since), since
 		}
+		if since.Before(t.ended) {
+			longestInFault = max(longestInFault, a.at.Sub(since))
+		}
 		if a.outcome == acknowledged {
 			since = a.at
 		}
@@ -112,6 +115,12 @@ func (t *trial) checkPauses(w *writer) {
 	}
 	if longest > limit {
 		t.Errorf("check 2: %s could not write for %v from %s on; the limit is %v", w.name, longest.Round(ms), t.timeline.stamp(worst), limit)
+	}
+
+	// A client that has stayed with the lost host may wait longer after its return, until the former master sends it away.
+	limit = t.deployment.pauses[crashed]
+	if t.fault.is(losesHost) && t.deployment.isSynchronous() && longestInFault > limit {
+		t.Errorf("check 2: %s could not write for %v after the host was lost; the limit is %v", w.name, longestInFault.Round(ms), limit)
 	}
 }
 

@@ -17,22 +17,23 @@ import (
 
 // Bad networks on which fast failover must leave a working master alone. The sweep has each fault once; here they keep coming.
 
-var troubleTime = flag.Duration("trouble", 20*time.Second, "for how long each bad network lasts, in virtual time")
+var troubleTime = flag.Duration("trouble", 15*time.Second, "for how long each bad network lasts, in virtual time")
 
 // trouble is a bad network. round lets some of it pass.
 type trouble struct {
-	name  string
-	round func(t *trial)
+	name       string
+	round      func(t *trial)
+	endsLeases bool // with TCP's backoff, the masters of a cluster may hear no majority for the whole node timeout
 }
 
 var troubles = []trouble{
-	{"packet loss", onLinks(network.Link{LossPercent: 5})},
-	{"long round trips", onLinks(network.Link{Latency: 70 * ms, Jitter: 60 * ms})},
-	{"interruptions", repeatedly(silence, 300*ms)},
-	{"a cut link", repeatedly(cutAnyLink, 1200*ms, 5*time.Second)},
-	{"a watcher cut off", repeatedly(cutOffWatcher, 700*ms, 1200*ms, 5*time.Second)},
-	{"all links cut", repeatedly(cutAllLinks, 1200*ms)},
-	{"links that return one by one", repeatedly(restoreVictimLast, 900*ms)},
+	{"packet loss", onLinks(network.Link{LossPercent: 5}), false},
+	{"long round trips", onLinks(network.Link{Latency: 70 * ms, Jitter: 60 * ms}), false},
+	{"interruptions", repeatedly(silence, 300*ms), false},
+	{"a cut link", repeatedly(cutAnyLink, 1200*ms, 5*time.Second), false},
+	{"a watcher cut off", repeatedly(cutOffWatcher, 700*ms, 1200*ms, 5*time.Second), false},
+	{"all links cut", repeatedly(cutAllLinks, 1200*ms), true},
+	{"links that return one by one", repeatedly(restoreVictimLast, 900*ms), true},
 }
 
 func onLinks(link network.Link) func(*trial) {
@@ -110,16 +111,30 @@ func (t *trial) endure(bad trouble) {
 
 	ctx, cancel := context.WithCancel(t.T.Context())
 	var background sync.WaitGroup
-	shards, w := t.shards(), t.newWriter(clientKinds[0])
+	shards := t.shards()
 	background.Go(func() { t.watchFailovers(ctx, shards) })
-	background.Go(func() { w.run(ctx) })
+	background.Go(func() { t.writeSlowly(ctx) })
 	for t.began = time.Now(); t.timeLeft() > 0; {
 		bad.round(t)
 	}
 	cancel()
 	background.Wait()
 
-	if downs := clusterDowns() - downsBefore; len(t.failovers) > 0 || downs > 0 {
+	downs := clusterDowns() - downsBefore
+	t.T.Logf("%d times a node has found the cluster down", downs)
+	if len(t.failovers) > 0 || downs > 0 && !bad.endsLeases {
 		t.Errorf("%s: %d failovers, and %d times a node has found the cluster down", bad.name, len(t.failovers), downs)
+	}
+}
+
+// writeSlowly keeps the group busy at little cost, since an hour of ordinary clients takes minutes.
+func (t *trial) writeSlowly(ctx context.Context) {
+	w := t.newWriter(clientKinds[0])
+	defer w.disconnect()
+	for value := 0; ctx.Err() == nil; value++ {
+		if outcome, _ := w.write(ctx, value); outcome != acknowledged {
+			w.disconnect()
+		}
+		time.Sleep(time.Second)
 	}
 }

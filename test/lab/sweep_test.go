@@ -38,15 +38,15 @@ const ms = time.Millisecond
 
 var deployments = []deployment{
 	{"sentinel", "sentinel --async", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 7500 * ms, 7500 * ms, 4500 * ms}},
-	{"sentinel-sync", "sentinel --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1200 * ms, 1200 * ms, 7500 * ms, 4500 * ms}},
+	{"sentinel-sync", "sentinel --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1200 * ms, 3500 * ms, 7500 * ms, 4500 * ms}},
 	{"witness", "sentinel --witness --async", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 7500 * ms, 7500 * ms, 4500 * ms}},
-	{"witness-sync", "sentinel --witness --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1500 * ms, 1500 * ms, 7500 * ms, 4500 * ms}},
+	{"witness-sync", "sentinel --witness --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1500 * ms, 3500 * ms, 7500 * ms, 4500 * ms}},
 	{"cluster", "cluster --async", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 8500 * ms, 8500 * ms, 4500 * ms}},
-	{"cluster-sync", "cluster --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1200 * ms, 1200 * ms, 3500 * ms, 4500 * ms}},
+	{"cluster-sync", "cluster --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1200 * ms, 3500 * ms, 3500 * ms, 4500 * ms}},
 
 	// These are under load (load_test.go). No cluster is: its bus alone would fill much of their narrow links.
-	{"loaded-sentinel", "sentinel --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1200 * ms, 1200 * ms, 7500 * ms, 4500 * ms}},
-	{"loaded-witness", "sentinel --witness --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1500 * ms, 1500 * ms, 7500 * ms, 4500 * ms}},
+	{"loaded-sentinel", "sentinel --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1200 * ms, 3500 * ms, 7500 * ms, 4500 * ms}},
+	{"loaded-witness", "sentinel --witness --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1500 * ms, 3500 * ms, 7500 * ms, 4500 * ms}},
 }
 
 // fault is a line of the sweep.
@@ -70,8 +70,8 @@ var faults = []fault{
 	{"paused process", pause, anywhere, busy, freezes | mutes | underLoad},
 	{"paused with a full accept queue", pauseInACrowd, atMaster, busy, freezes | mutes},
 	{"slow command", slowCommand, servers, busy, freezes | mutes},
-	{"silent host", silence, anyHost, silent, wholeHost | cutsOff | mutes},
-	{"silent host until the failover", silenceUntilFailover, atMaster, silent, wholeHost | cutsOff | mutes | instant},
+	{"silent host", silence, anyHost, silent, wholeHost | cutsOff | mutes | losesHost},
+	{"silent host until the failover", silenceUntilFailover, atMaster, silent, wholeHost | cutsOff | mutes | instant | losesHost},
 	{"flapping host", flap, anyHost, silent, wholeHost | cutsOff | mutes | repeats | flaps | underLoad},
 	{"one cut link", cutOneLink, anyHost, harmless, cutsOff | needsNoFailover},
 	{"all links cut", cutAllLinks, atMaster, silent, allHosts | cutsOff | needsNoFailover},
@@ -161,6 +161,7 @@ const (
 	needsNoFailover                   // however long it lasts
 	instant                           // it has no duration
 	flaps                             // short outages precede it
+	losesHost                         // with synchronous replication, writes resume as soon as after a crash
 	underLoad                         // the deployments under load have it, too
 )
 
