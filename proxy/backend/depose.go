@@ -8,7 +8,6 @@ import (
 
 	"kvorum/netloop/sock"
 	"kvorum/proxy/timer"
-	"kvorum/rules/crash"
 )
 
 // A server that has left the layout may still owe replies. Ending its connections makes these writes ambiguous, and waiting holds their
@@ -16,14 +15,16 @@ import (
 // takes no fixed time. So the proxy waits as long as the server answers PING on another connection. A silent or busy one does not.
 //
 // That says nothing about a connection that TCP has backed off during an outage: its requests are still on their way, and the server
-// holds no replies back. Such a connection gets only the grace period. One whose host has acknowledged nothing for as long as it takes to
-// suspect a master gets none: that silence is probably why the server was replaced.
+// holds no replies back. Such a connection gets only the grace period. One whose host has acknowledged nothing for half a second
+// gets none: that silence is probably why the server was replaced.
 
 const (
 	// DeposedGrace is how long a former master has for its last replies, or for a first sign of life.
 	DeposedGrace = 250 * time.Millisecond
 	// deposedSilence is how long it has for each further one: its demotion waits for the disk, and may close the connection of the PINGs.
 	deposedSilence = time.Second
+	// lostHostSilence is how long its host must have acknowledged nothing to get no time. Fast failover (rules/crash) waits longer.
+	lostHostSilence = 500 * time.Millisecond
 	// deposedMax limits the whole wait. A demoted master gives its successor five seconds.
 	deposedMax = 6 * time.Second
 	// deposedCheckInterval is the time between two checks of its connections.
@@ -99,12 +100,11 @@ func (d *deposal) endLate(now int64) (owing *Conn) {
 // isUnacknowledged reports whether the host of a connection that is ready has long acknowledged nothing, although TCP has repeated its
 // requests.
 func (k *Conn) isUnacknowledged(now int64) bool {
-	const silence = crash.SilenceMs * time.Millisecond
-	if now-k.Since() < int64(silence) {
+	if now-k.Since() < int64(lostHostSilence) {
 		return false
 	}
 	acks, repeats := k.tcpState()
-	return acks.Awaited && acks.Age >= silence+acks.RoundTrip && repeats > 0
+	return acks.Awaited && acks.Age >= lostHostSilence+acks.RoundTrip && repeats > 0
 }
 
 // backedOff reports whether the requests of a connection that is ready wait for a distant retransmission.

@@ -36,6 +36,8 @@ type crowd struct {
 	bytes int64
 
 	dials, fails int64 // connection attempts and FAIL packets
+	checks       int64 // of late Pings
+	inGroups     bool
 }
 
 // idler is a node of a crowd.
@@ -79,7 +81,7 @@ func newCrowd(t *testing.T, size int) *crowd {
 }
 
 func (c *crowd) view() cluster.ServerView {
-	return cluster.ServerView{UnixMs: 1_700_000_000_000 + c.now, Offset: 1}
+	return cluster.ServerView{UnixMs: 1_700_000_000_000 + c.now, Offset: 1, Group: cluster.GroupView{InGroup: c.inGroups}}
 }
 
 // run lets some time pass.
@@ -119,6 +121,8 @@ func (c *crowd) obey(n *idler) {
 		switch a := out.Do.(type) {
 		case cluster.Dial:
 			c.connect(n, a)
+		case cluster.CheckDelivery:
+			c.checks++
 		case cluster.Send:
 			c.pass(n, a)
 		}
@@ -252,6 +256,25 @@ func TestLargeClusters(t *testing.T) {
 		t.Error("more than half")
 	}
 	c.lose()
+}
+
+// The watch for silent hosts begins only when a Pong is late.
+func TestIdleClusterChecksNoHost(t *testing.T) {
+	t.Parallel()
+	c := newCrowd(t, 100)
+	c.inGroups = true
+	for _, n := range c.nodes {
+		n.m.Configure(cluster.Settings{Timeout: clusterTimeout, FastFailover: true, Port: 1000, BusPort: n.id})
+	}
+	c.run(2 * clusterTimeout)
+	if c.checks > 0 {
+		t.Errorf("%d checks while all nodes answer", c.checks)
+	}
+	c.nodes[0].gone = true
+	c.run(clusterTimeout)
+	if c.checks == 0 {
+		t.Error("no check of a master that has vanished")
+	}
 }
 
 // Nodes of other servers get the gossip that they understand, and they learn as soon as all others who has vanished.
