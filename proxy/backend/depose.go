@@ -15,13 +15,16 @@ import (
 // takes no fixed time. So the proxy waits as long as the server answers PING on another connection. A silent or busy one does not.
 //
 // That says nothing about a connection that TCP has backed off during an outage: its requests are still on their way, and the server
-// holds no replies back. Such a connection gets only the grace period.
+// holds no replies back. Such a connection gets only the grace period. One whose host has acknowledged nothing for half a second
+// gets none: that silence is probably why the server was replaced.
 
 const (
 	// DeposedGrace is how long a former master has for its last replies, or for a first sign of life.
 	DeposedGrace = 250 * time.Millisecond
 	// deposedSilence is how long it has for each further one: its demotion waits for the disk, and may close the connection of the PINGs.
 	deposedSilence = time.Second
+	// lostHostSilence is how long its host must have acknowledged nothing to get no time. Fast failover (rules/crash) waits longer.
+	lostHostSilence = 500 * time.Millisecond
 	// deposedMax limits the whole wait. A demoted master gives its successor five seconds.
 	deposedMax = 6 * time.Second
 	// deposedCheckInterval is the time between two checks of its connections.
@@ -80,6 +83,8 @@ func (d *deposal) endLate(now int64) (owing *Conn) {
 		case k.state != ready:
 			late = (first || last) && (!k.Idle() || len(k.waiters) > 0)
 		case k.Idle():
+		case k.isUnacknowledged(now):
+			late = true
 		case last || k.blocks || k.backedOff():
 			late = now-max(k.Since(), d.since) >= int64(DeposedGrace)
 		case !k.Kind.Replica:
@@ -92,12 +97,28 @@ func (d *deposal) endLate(now int64) (owing *Conn) {
 	return owing
 }
 
+// isUnacknowledged reports whether the host of a connection that is ready has long acknowledged nothing, although TCP has repeated its
+// requests.
+func (k *Conn) isUnacknowledged(now int64) bool {
+	if now-k.Since() < int64(lostHostSilence) {
+		return false
+	}
+	acks, repeats := k.tcpState()
+	return acks.Awaited && acks.Age >= lostHostSilence+acks.RoundTrip && repeats > 0
+}
+
 // backedOff reports whether the requests of a connection that is ready wait for a distant retransmission.
 func (k *Conn) backedOff() bool {
+	_, repeats := k.tcpState()
+	return repeats >= sock.BackedOff
+}
+
+func (k *Conn) tcpState() (acks sock.Acks, repeats int) {
 	if k.shared != nil {
-		return sock.Retransmissions(k.shared.member.Conn()) >= sock.BackedOff
+		conn := k.shared.member.Conn()
+		return sock.AcksOf(conn), sock.Retransmissions(conn)
 	}
-	return k.socket.Retransmissions() >= sock.BackedOff
+	return k.socket.Acks(), k.socket.Retransmissions()
 }
 
 // ping asks for a sign of life, unless a PING is under way, or the pool has no failovers.

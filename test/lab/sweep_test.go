@@ -70,8 +70,8 @@ var faults = []fault{
 	{"paused process", pause, anywhere, busy, freezes | mutes | underLoad},
 	{"paused with a full accept queue", pauseInACrowd, atMaster, busy, freezes | mutes},
 	{"slow command", slowCommand, servers, busy, freezes | mutes},
-	{"silent host", silence, anyHost, silent, wholeHost | cutsOff | mutes},
-	{"silent host until the failover", silenceUntilFailover, atMaster, silent, wholeHost | cutsOff | mutes | instant},
+	{"silent host", silence, anyHost, silent, wholeHost | cutsOff | mutes | losesHost},
+	{"silent host until the failover", silenceUntilFailover, atMaster, silent, wholeHost | cutsOff | mutes | instant | losesHost},
 	{"flapping host", flap, anyHost, silent, wholeHost | cutsOff | mutes | repeats | flaps | underLoad},
 	{"one cut link", cutOneLink, anyHost, harmless, cutsOff | needsNoFailover},
 	{"all links cut", cutAllLinks, atMaster, silent, allHosts | cutsOff | needsNoFailover},
@@ -161,6 +161,7 @@ const (
 	needsNoFailover                   // however long it lasts
 	instant                           // it has no duration
 	flaps                             // short outages precede it
+	losesHost                         // with synchronous replication, writes resume as soon as after a crash
 	underLoad                         // the deployments under load have it, too
 )
 
