@@ -47,6 +47,7 @@ type options struct {
 	quick, list   bool
 	tablesOnly    bool
 	sections      []section
+	rowFilter     *regexp.Regexp
 }
 
 func main() {
@@ -83,6 +84,7 @@ func parseFlags(args []string) (*options, error) {
 	flags.BoolVar(&o.list, "list", false, "list the sections and exit")
 	only := flags.String("run", "", "`regexp` of the sections to measure")
 	skip := flags.String("skip", "^$", "`regexp` of the sections to leave out")
+	rows := flags.String("patterns", "", "`regexp` of the rows to measure in the tables of patterns, which are then only printed")
 	_ = flags.Parse(args) // exits after an error
 	if flags.NArg() > 0 || o.rounds < 0 || o.timeout < 0 {
 		return nil, errors.New("expected only flags, and no negative numbers: see -help")
@@ -95,8 +97,13 @@ func parseFlags(args []string) (*options, error) {
 	}
 	wanted, errRun := regexp.Compile(*only)
 	skipped, errSkip := regexp.Compile(*skip)
-	if err := errors.Join(errRun, errSkip); err != nil {
+	rowFilter, errRows := regexp.Compile(*rows)
+	if err := errors.Join(errRun, errSkip, errRows); err != nil {
 		return nil, err
+	}
+	o.rowFilter = rowFilter
+	if *rows != "" {
+		o.page = ""
 	}
 	o.sections = slices.DeleteFunc(slices.Clone(sections), func(s section) bool { return !wanted.MatchString(s.name) || skipped.MatchString(s.name) })
 	if len(o.sections) == 0 {

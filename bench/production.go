@@ -32,8 +32,14 @@ var placement = []string{
 
 // initOutput is what kvorum init has written for a data server.
 type initOutput struct {
-	directives  []string // lines, without placement and other users than appUser
+	directives  []string // lines, without placement and other users than appUser and the proxy's
 	appPassword string
+	proxyPool   string // the configuration file of the host's proxy
+}
+
+// tls returns the directives for TLS.
+func (o initOutput) tls() []string {
+	return slices.DeleteFunc(slices.Clone(o.directives), func(line string) bool { return !strings.HasPrefix(line, "tls-") })
 }
 
 func production(r *run) {
@@ -79,10 +85,7 @@ func productionSync(r *run) {
 	generated := r.runInit("--sync")
 	sides := r.withDefaultPeers()
 	for _, s := range sides {
-		s.srv = r.startAsInit(s.Program, generated)
-		replicaOf := []string{"--replicaof", "127.0.0.1", r.otherPort(s.srv, "tls-port").Port}
-		r.awaitGroup(s.srv, r.startAsInit(s.Program, generated, replicaOf...), r.startAsInit(s.Program, generated, replicaOf...))
-		r.require(s.IsRedis() || r.info(s.srv, "replication")["sync_members"] == "3", "%s is not synchronous", s.Name)
+		s.srv = r.startGroupAsInit(s.Program, generated)[0]
 		r.fill(s.srv, setRequest, usualKeys)
 	}
 	for _, words := range setAndGet {
@@ -93,6 +96,16 @@ func productionSync(r *run) {
 	r.compareWithWait(sides, func(srv *launch.Server) *load.Client {
 		return r.dialApp(r.otherPort(srv, "tls-port"), generated.appPassword)
 	})
+}
+
+// startGroupAsInit starts a master, which comes first, and two replicas. Those of kvorum are synchronous.
+func (r *run) startGroupAsInit(p launch.Program, generated initOutput) []*launch.Server {
+	master := r.startAsInit(p, generated)
+	replicaOf := []string{"--replicaof", "127.0.0.1", r.otherPort(master, "tls-port").Port}
+	group := []*launch.Server{master, r.startAsInit(p, generated, replicaOf...), r.startAsInit(p, generated, replicaOf...)}
+	r.awaitGroup(master, group[1], group[2])
+	r.require(p.IsRedis() || r.info(master, "replication")["sync_members"] == "3", "%s is not synchronous", p.Name)
+	return group
 }
 
 // runInit generates a Sentinel deployment, and reads the files of its first host.
@@ -110,14 +123,18 @@ func (r *run) runInit(options ...string) (generated initOutput) {
 	generated.appPassword = deployment.Passwords[appUser]
 
 	host := filepath.Join(cmd.Dir, "bench", "127.0.0.1")
-	text, err = os.ReadFile(filepath.Join(host, "bench-6379.conf"))
-	r.check(err)
-	for line := range strings.Lines(strings.ReplaceAll(string(text), "/etc/kvorum", host)) {
+	read := func(name string) string {
+		text, err := os.ReadFile(filepath.Join(host, name))
+		r.check(err)
+		return strings.ReplaceAll(string(text), "/etc/kvorum", host)
+	}
+	generated.proxyPool = read("bench-proxy.yml")
+	for line := range strings.Lines(read("bench-6379.conf")) {
 		words := strings.Fields(line)
 		if len(words) < 2 || line[0] == '#' || slices.Contains(placement, words[0]) {
 			continue
 		}
-		if words[0] != "user" || words[1] == appUser {
+		if words[0] != "user" || words[1] == appUser || words[1] == "proxy" {
 			generated.directives = append(generated.directives, line)
 		}
 	}
@@ -126,20 +143,25 @@ func (r *run) runInit(options ...string) (generated initOutput) {
 
 // startAsInit starts a server with those directives of init that it knows. The benchmark controls it through a non-TLS port.
 func (r *run) startAsInit(p launch.Program, generated initOutput, flags ...string) *launch.Server {
-	var conf []byte
+	var conf []string
 	r.scope(func() {
 		plain := r.start(p)
 		for _, line := range generated.directives {
 			if name := strings.Fields(line)[0]; name == "user" || r.do(plain, "CONFIG", "GET", name) != "" {
-				conf = append(conf, line...)
+				conf = append(conf, line)
 			}
 		}
 	})
-	file := filepath.Join(r.tempDir(""), "init.conf")
-	r.check(os.WriteFile(file, conf, 0o600))
-	srv := r.start(p, append([]string{"--tls-port", r.freePort(), "--include", file}, flags...)...)
+	srv := r.start(p, append([]string{"--tls-port", r.freePort(), "--include", r.writeConfig(conf)}, flags...)...)
 	r.require(r.info(srv, "persistence")["aof_enabled"] == "1", "%s has no AOF", p.Name)
 	return srv
+}
+
+// writeConfig returns the name of a new file with some lines.
+func (r *run) writeConfig(lines []string) string {
+	file := filepath.Join(r.tempDir(""), "init.conf")
+	r.check(os.WriteFile(file, []byte(strings.Join(lines, "")), 0o600))
+	return file
 }
 
 // dialApp connects to a TLS port as appUser.

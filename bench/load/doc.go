@@ -2,6 +2,7 @@
 //
 //	Load: requests at a fixed rate, or as fast as replies arrive ─► Result: histogram, Windows
 //	Client: single commands, such as INFO
+//	Skimmer: one of many clients that a measurement drives itself
 //	Rest: connections that do nothing after a PING
 //
 // The generator of kvorum benchmark sends the requests of a Load. The package works on Linux only.
