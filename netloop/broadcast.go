@@ -37,8 +37,9 @@ func (c *Conn) Share(b []byte, owners int) {
 		return
 	}
 	waited := c.waits()
-	if waited && len(b) < shareMin {
-		c.out.add(c.loop, b)
+	few := max(owners, len(c.loop.broadcast.pass)+len(c.loop.broadcast.next)) < ownersMany // so whole chunks, which are reused, cost little
+	if len(b) < shareMin && (waited || few) {
+		c.queue().add(c.loop, b)
 	} else {
 		c.queue().addMessage(c.loop, b, owners)
 	}

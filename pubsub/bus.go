@@ -1,10 +1,10 @@
 package pubsub
 
 import (
+	"bytes"
 	"sync"
 	"sync/atomic"
 
-	"kvorum/base/glob"
 	"kvorum/resp"
 )
 
@@ -29,6 +29,9 @@ type Bus struct {
 	names  [kinds][]string // names of the topics; a topic's name stands at topic.at
 	list   []*topic        // the patterns; a pattern stands at topic.at
 
+	patterns patternIndex
+	head     []byte // scratch of encode
+
 	origins  []*Subscriber // see origin.go
 	idleness Idleness
 }
@@ -43,6 +46,8 @@ type topic struct {
 	origins int // number of origin subscribers among them
 	protos  [2]int
 	groups  []group
+	filed   *node // where a pattern is in Bus.patterns
+	filedAt int
 }
 
 // group is the subscribers of a topic on one loop.
@@ -57,8 +62,8 @@ type Member struct {
 	at  int32 // index of the topic in Sub.lists
 }
 
-// Words that messages begin with, by Kind.
-var messageWords = [kinds][]byte{[]byte("message"), []byte("smessage"), []byte("pmessage")}
+// What messages begin with, by Kind.
+var messageHeads = [kinds]string{"*3\r\n$7\r\nmessage\r\n", "*3\r\n$8\r\nsmessage\r\n", "*4\r\n$8\r\npmessage\r\n"}
 
 // Idle reports whether nobody is subscribed to a channel or pattern.
 func (b *Bus) Idle() bool { return b.live[Channel].Load() == 0 && b.live[Pattern].Load() == 0 }
@@ -67,7 +72,7 @@ func (b *Bus) Idle() bool { return b.live[Channel].Load() == 0 && b.live[Pattern
 // returns the number of receivers. The bytes are borrowed.
 //
 // Cost: without subscriptions two loads; else the encoding of the message, with one
-// allocation for each protocol (and each matching pattern), and a step per loop.
+// allocation for each protocol (and each matching pattern), a step per loop, and the lookup of patternindex.go.
 func (b *Bus) Publish(channel, message []byte) (receivers int) {
 	return b.PublishFrom(Here, channel, message)
 }
@@ -100,12 +105,14 @@ func (b *Bus) PublishFrom(from From, channel, message []byte) (receivers int) {
 	}
 	b.mu.Lock()
 	if t := b.topics[Channel][string(channel)]; t != nil {
-		receivers = t.send(b.classify(from), channel, message)
+		receivers = b.send(t, from, channel, message)
 	}
-	for _, t := range b.list {
-		if glob.Match(t.glob, channel) {
-			receivers += t.send(b.classify(from), channel, message)
+	if len(b.list) > 0 {
+		matching := b.patterns.matching(b.list, channel)
+		for _, t := range matching {
+			receivers += b.send(t, from, channel, message)
 		}
+		clear(matching)
 	}
 	b.mu.Unlock()
 	return receivers
@@ -118,14 +125,15 @@ func (b *Bus) PublishShard(from From, channel, message []byte) (receivers int) {
 	}
 	b.mu.Lock()
 	if t := b.topics[Shard][string(channel)]; t != nil {
-		receivers = t.send(b.classify(from), channel, message)
+		receivers = b.send(t, from, channel, message)
 	}
 	b.mu.Unlock()
 	return receivers
 }
 
 // send puts a message into the inboxes of the topic's loops.
-func (t *topic) send(from From, channel, message []byte) int {
+func (b *Bus) send(t *topic, from From, channel, message []byte) int {
+	from = b.classify(from)
 	if from == Elsewhere && t.origins == t.count {
 		return 0
 	}
@@ -133,12 +141,12 @@ func (t *topic) send(from From, channel, message []byte) int {
 	size := 0
 	for i, n := range t.protos {
 		if n > 0 {
-			p.Bytes[i] = t.encode(channel, message)
+			p.Bytes[i] = b.encode(t, channel, message)
 			size += len(p.Bytes[i])
 		}
 	}
-	if b := p.Bytes[1]; b != nil {
-		b[0] = '>' // a push is encoded like an array but for the first byte
+	if push := p.Bytes[1]; push != nil {
+		push[0] = '>' // a push is encoded like an array but for the first byte
 	}
 	for i := range t.groups {
 		p.To = t.groups[i].members
@@ -148,16 +156,17 @@ func (t *topic) send(from From, channel, message []byte) int {
 }
 
 // encode returns the message as protocol 2 has it.
-func (t *topic) encode(channel, message []byte) []byte {
-	const rest = 192 // headers, and the room that the encoder wants
-	word := messageWords[t.kind]
-	dst := make([]byte, 0, len(word)+len(t.name)+len(channel)+len(message)+rest)
+func (b *Bus) encode(t *topic, channel, message []byte) []byte {
+	const headKept = 4 << 10
+	head := append(b.head[:0], messageHeads[t.kind]...)
 	if t.kind == Pattern {
-		dst = resp.AppendCommand(dst, word, t.glob, channel, message)
-	} else {
-		dst = resp.AppendCommand(dst, word, channel, message)
+		head = resp.AppendBulk(head, t.glob)
 	}
-	return dst[:len(dst):len(dst)]
+	head = resp.AppendBulkHead(resp.AppendBulk(head, channel), len(message))
+	if cap(head) <= headKept {
+		b.head = head
+	}
+	return bytes.Join([][]byte{head, message, []byte("\r\n")}, nil) // unlike make, this does not zero the memory first
 }
 
 // Count returns the number of channels or patterns that somebody is subscribed to.
@@ -213,6 +222,7 @@ func (b *Bus) topic(k Kind, name []byte) *topic {
 	if k == Pattern {
 		t.glob = []byte(t.name)
 		b.list = append(b.list, t)
+		b.patterns.add(t)
 	}
 	b.live[k].Add(1)
 	return t
@@ -228,6 +238,7 @@ func (b *Bus) forget(t *topic) {
 	if t.kind == Pattern {
 		b.list[t.at], b.list[last] = b.list[last], nil
 		b.list = b.list[:last]
+		b.patterns.remove(t)
 	}
 	delete(b.topics[t.kind], t.name)
 	if last == 0 { // a map does not shrink

@@ -76,3 +76,6 @@ func PutCommand(dst []byte, args [][]byte) int {
 func putBigHead(dst []byte, kind byte, n int) int {
 	return len(appendBigHead(dst[:0], kind, int64(n)))
 }
+
+// AppendBulkHead appends the head of a bulk string of size bytes, which the caller follows with these and CRLF.
+func AppendBulkHead(dst []byte, size int) []byte { return appendHead(dst, '$', int64(size)) }

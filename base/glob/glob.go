@@ -41,6 +41,22 @@ func MatchFold(p, s []byte) bool {
 	return match(p, s, true)
 }
 
+// Literals calls each, from left to right, for the runs p[from:to] of bytes that stand for themselves without an escape. A string that
+// Match accepts contains all of them, and begins with the one whose from is 0.
+func Literals(p []byte, each func(from, to int)) {
+	for from := 0; from < len(p); {
+		size := bytes.IndexAny(p[from:], `*?[\`)
+		if size < 0 {
+			size = len(p) - from
+		}
+		if size > 0 {
+			each(from, from+size)
+		}
+		rest, _ := matchOne(p[from+size:], 0, false) // skips a star as any other byte
+		from = len(p) - len(rest)
+	}
+}
+
 // starsMax is how many stars a pattern may have: with more it matches nothing, because Redis
 // limits its recursion in this way. Stars in a row count as one, and a star at the end does not
 // count.
