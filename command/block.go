@@ -14,14 +14,16 @@ import (
 // and whoever changes one of the keys serves it.
 type Waiter struct {
 	keyspace.Wait
-	Sess    *Session // session of the request; only its loop may use it
-	Copy    Session  // copy of Sess from when the request began to wait, for the goroutine that serves it
-	Spec    *Spec
-	Args    [][]byte // copies of the request's arguments
-	Keys    []keyspace.Key
-	UntilMs int64 // Unix ms; 0: for ever
-	AgainMs int64 // Unix ms at which the handler is called again though no key has changed; 0: never. Only its loop uses it
-	Refused bool  // the user has lost the right to the request while it waited
+	Sess       *Session // session of the request; only its loop may use it
+	Copy       Session  // copy of Sess from when the request began to wait, for the goroutine that serves it
+	Spec       *Spec
+	Args       [][]byte // copies of the request's arguments
+	Keys       []keyspace.Key
+	UntilMs    int64           // Unix ms; 0: for ever
+	AgainMs    int64           // Unix ms at which the handler is called again though no key has changed; 0: never. Only its loop uses it
+	Unfinished Unfinished      // the memory of Session.Unfinished
+	TwoKeys    [2]keyspace.Key // the memory of Keys, unless they are more
+	Refused    bool            // the user has lost the right to the request while it waited
 	// TimeoutReply writes the reply when the time is over; nil: the reply is a null array.
 	TimeoutReply func(w *resp.Writer)
 }
@@ -41,6 +43,7 @@ type blockRequest struct {
 	to      int
 	untilMs int64
 	againMs int64
+	group   []byte   // see BlockInGroup
 	args    [][]byte // arguments with which the handler is called again
 }
 
@@ -57,13 +60,17 @@ func (c *Ctx) Block(from, to int, untilMs int64, instead func(w *resp.Writer)) (
 		instead(c.W)
 		return false
 	}
-	c.Retry.block = blockRequest{true, from, to, untilMs, 0, c.Args}
+	c.Retry.block = blockRequest{true, from, to, untilMs, 0, nil, c.Args}
 	return true
 }
 
 // BlockAgainAt follows Block for a request that time alone may let go on: its handler is also called
 // again at a Unix time in milliseconds, with all keys locked, and then names the next time.
 func (c *Ctx) BlockAgainAt(ms int64) { c.Retry.block.againMs = ms }
+
+// BlockInGroup follows Block for a request that competes with others: if it finds nothing, neither would one with the same keys and the
+// same group. Those are then not tried. group is not nil, and is borrowed as long as Args.
+func (c *Ctx) BlockInGroup(group []byte) { c.Retry.block.group = group }
 
 // Holds reports whether the handler may look at key i. Only for a request that has waited some keys
 // may not be locked.

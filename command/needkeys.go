@@ -43,6 +43,9 @@ func (r *Retry) TakeNeeded() []keyspace.Key {
 	return keys
 }
 
+// Group returns what was passed to BlockInGroup, or nil. TakeBlock forgets it.
+func (r *Retry) Group() []byte { return r.block.group }
+
 // TakeMissed returns and forgets whether Needs has returned false.
 func (r *Retry) TakeMissed() bool {
 	missed := r.missed

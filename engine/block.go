@@ -1,6 +1,10 @@
 package engine
 
 import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
 	"kvorum/command"
 	"kvorum/data/keyspace"
 	"kvorum/engine/route"
@@ -22,12 +26,13 @@ type waiterQueue struct {
 	w    *Worker
 	e    *Engine
 	late []lateKey // changed keys whose waiting clients have not been served yet
+	text []byte    // scratch: the name of a group, or a reply
 }
 
 // wait lets the request wait if its handler wants it to. The keys are locked.
 func (wq *waiterQueue) wait(s *command.Session) {
 	c := &wq.w.ctx
-	again := c.Retry.AgainMs()
+	again, group := c.Retry.AgainMs(), c.Retry.Group()
 	from, to, until, args, ok := c.Retry.TakeBlock()
 	if !ok {
 		return
@@ -36,14 +41,43 @@ func (wq *waiterQueue) wait(s *command.Session) {
 	b.Owner = b
 	b.Copy.Ran = 0
 	b.Gone = c.Spec.WaitsGone
-	var q command.Txn
-	q.Add(c.Spec, c.Spec.Flags, args)
-	b.Args = q.Queue[0].Args
-	b.Keys = wq.w.finder.append(nil, b.Spec, b.Args)
-	b.More = append(append(b.More, b.Keys[:from]...), b.Keys[to:]...)
-	c.DB.Wait(&b.Wait, b.Keys[from:to])
+	b.Args, _ = command.CopyArgs(args)
+	b.Keys = wq.w.finder.append(b.TwoKeys[:0], b.Spec, b.Args)
+	b.More = b.Keys[to:]
+	if from > 0 {
+		b.More = slices.Concat(b.Keys[:from], b.More)
+	}
+	c.DB.Wait(&b.Wait, b.Keys[from:to], wq.groupName(b, group))
+	if sameArgs := &args[0] == &c.Args[0]; sameArgs {
+		b.Unfinished = command.Unfinished{Spec: b.Spec, Args: b.Args, BriefTask: b.Spec.BriefTask}
+		wq.w.left = &b.Unfinished
+	}
 	s.Wait = b
 	s.Flags |= command.Blocked
+}
+
+// groupName adds to the argument of BlockInGroup all else that decides whether a request is served or refused. The result is borrowed.
+func (wq *waiterQueue) groupName(b *command.Waiter, group []byte) []byte {
+	if group == nil {
+		return nil
+	}
+	name := binary.LittleEndian.AppendUint32(wq.text[:0], uint32(b.Copy.Flags))
+	name = resp.AppendBulk(resp.AppendCommandStrings(name, b.Copy.User.Name()), group)
+	for _, k := range b.Keys {
+		name = resp.AppendBulk(name, k.Bytes)
+	}
+	wq.keepText(name)
+	return name
+}
+
+// keepText keeps the memory of some text as the scratch, and reports whether it did: not if it is large.
+func (wq *waiterQueue) keepText(text []byte) bool {
+	const textKept = 4 << 10
+	if cap(text) > textKept {
+		return false
+	}
+	wq.text = text
+	return true
 }
 
 // serve serves those who wait for keys that the running command has changed.
@@ -54,8 +88,8 @@ func (wq *waiterQueue) serve(keys []keyspace.Key) {
 	}
 	for again := true; again; {
 		again = false
-		if wq.w.locks.all {
-			for shard := range keyspace.ShardCount {
+		if wq.w.locks.all || isEveryShard(keys) {
+			for shard := wq.e.KS.NextReadyShard(0); shard >= 0; shard = wq.e.KS.NextReadyShard(shard + 1) {
 				again = wq.serveShard(shard) || again
 			}
 			continue
@@ -84,17 +118,20 @@ func (wq *waiterQueue) serveShard(shard int) (served bool) {
 				}
 				continue
 			}
-			ok, short := false, wq.pinnedFor(b)
-			if !short {
-				ok, short, _ = wq.serveOne(b)
+			outcome := waiterPutOff
+			if !wq.pinnedFor(b) {
+				outcome, _ = wq.serveOne(b)
 			}
-			if ok {
+			if outcome == waiterServed {
 				wait.Served()
 				served = true
 				continue
 			}
 			wait.Unserved()
-			if short {
+			if outcome == waiterFoundNothing {
+				ready.Drained()
+			}
+			if outcome == waiterPutOff {
 				wq.serveLater(b.Copy.DB, ready.Key())
 				break // nobody overtakes it
 			}
@@ -142,7 +179,7 @@ func (wq *waiterQueue) serveLate() {
 	for _, l := range wq.takeLate() {
 		keys := []keyspace.Key{l.key}
 		wq.w.locks.lock(keys)
-		held := wq.w.locks.lockMore(keys)
+		held := wq.w.locks.lockMore(keys, 0)
 		if wq.e.KS.Pins.HasAny(held) {
 			wq.late = append(wq.late, l) // a long command reads one of them: after another batch
 			wq.e.long.pinned.Store(true)
@@ -155,23 +192,32 @@ func (wq *waiterQueue) serveLate() {
 	}
 }
 
-// serveOne tries to serve one request that waits, which is the caller's to try. short
-// tells that it takes a lock more or waits for the handover of its slot, againMs what the handler has passed to BlockAgainAt.
-func (wq *waiterQueue) serveOne(b *command.Waiter) (served, short bool, againMs int64) {
+// waiterOutcome is the result of a try to serve a request that waits.
+type waiterOutcome uint8
+
+const (
+	waiterServed       waiterOutcome = iota // or refused: it has its reply
+	waiterFoundNothing                      // its handler has blocked again
+	waiterPutOff                            // it takes a lock more, or waits for pins or the handover of its slot
+	waiterDisconnects                       // it was not tried, because its connection is about to end
+)
+
+// serveOne tries to serve one request that waits, which is the caller's to try. againMs is what the handler has passed to BlockAgainAt.
+func (wq *waiterQueue) serveOne(b *command.Waiter) (outcome waiterOutcome, againMs int64) {
 	// COMPAT: acl-waiting: its connection is about to end.
 	if b.Copy.User.Gone() || wq.e.AwaitsKill(&b.Copy) {
-		return false, false, 0
+		return waiterDisconnects, 0
 	}
 	away := wq.w.route.ofWaiter(b)
 	if away == route.Wait {
-		return false, true, 0
+		return waiterPutOff, 0
 	}
 	if away == "" { // the callers have ruled out that it must wait
 		away = wq.w.admission.errorOf(wq.w.admission.decide(unblocked, &b.Copy, b.Spec, b.Spec.Flags, 0), b.Spec)
 	}
 	c := &wq.w.ctx
 	saved, out := *c, wq.w.out.Writer
-	wq.w.out.Writer = resp.Writer{Proto: b.Copy.Proto} // the reply is handed over in one piece
+	wq.w.out.Writer = resp.Writer{Proto: b.Copy.Proto, B: wq.text[:0]} // the reply is handed over in one piece
 	c.Serving = true
 	if wq.w.long != nil {
 		c.OnLoop(nil) // nothing gives way while others are served
@@ -192,7 +238,7 @@ func (wq *waiterQueue) serveOne(b *command.Waiter) (served, short bool, againMs 
 	}
 	againMs = c.Retry.AgainMs()
 	_, _, _, _, blocked := c.Retry.TakeBlock()
-	short = c.Retry.TakeMissed()
+	missed := c.Retry.TakeMissed()
 	wq.w.recorder = recorder // the Feed of c is restored with it
 	wq.w.tracker.endWaiter(actor, !blocked)
 	reply := wq.w.out.B
@@ -200,11 +246,17 @@ func (wq *waiterQueue) serveOne(b *command.Waiter) (served, short bool, againMs 
 	buf, buf2 := c.Buf, c.Buf2
 	*c, wq.w.out.Writer = saved, out
 	c.Buf, c.Buf2 = buf, buf2
+	if blocked && missed {
+		return waiterPutOff, againMs
+	}
 	if blocked {
-		return false, short, againMs
+		return waiterFoundNothing, againMs
+	}
+	if wq.keepText(reply) {
+		reply = bytes.Clone(reply)
 	}
 	wq.e.hooks.Deliver(b, reply)
-	return true, false, 0
+	return waiterServed, 0
 }
 
 // againPauseMs is how long ServeAgain puts a request off that cannot be tried now.
@@ -229,8 +281,8 @@ func (w *Worker) ServeAgain(b *command.Waiter) {
 	if w.waiters.pinnedFor(b) || !b.Try() {
 		return
 	}
-	served, _, againMs := w.waiters.serveOne(b)
-	if served {
+	outcome, againMs := w.waiters.serveOne(b)
+	if outcome == waiterServed {
 		b.Served()
 		return
 	}

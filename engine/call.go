@@ -116,7 +116,7 @@ func (w *Worker) callFinding(s *command.Session, spec *command.Spec, args [][]by
 			break
 		}
 		w.unlockKeys()
-		held, ok = w.lockKeys(s, spec.Flags&command.Write != 0, append(keys[:len(keys):len(keys)], needed...))
+		held, ok = w.lockKeys(s, spec.Flags&command.Write != 0, append(keys[:len(keys):len(keys)], needed...), 0)
 	}
 	c.Retry.ForgetNeeds()
 	return failed, held, ok
@@ -137,7 +137,11 @@ func (w *Worker) settle(s *command.Session, args [][]byte, held []keyspace.Key) 
 // runLocked runs one command under the locks of its keys. ran is false when it has to wait for
 // long commands.
 func (w *Worker) runLocked(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key) (failed, ran bool) {
-	held, ok := w.lockKeys(s, spec.Flags&command.Write != 0, keys)
+	sources := 0
+	if spec.MayBlock { // its first key is one that it takes from
+		sources = min(len(keys), 1)
+	}
+	held, ok := w.lockKeys(s, spec.Flags&command.Write != 0, keys, sources)
 	if !ok {
 		return false, false
 	}
@@ -183,9 +187,9 @@ func (w *Worker) runExclusively(s *command.Session, spec *command.Spec, args [][
 // lockKeys takes the locks that a command or a transaction needs before its first effect: those
 // of its keys, and if it writes, those that clients need who wait for these keys. It returns all
 // keys whose shards are locked; ok is false when the request has to wait for a long command, and
-// nothing is locked. A client that caches gets the messages first that are older than the reply.
-func (w *Worker) lockKeys(s *command.Session, writes bool, keys []keyspace.Key) (held []keyspace.Key, ok bool) {
-	held, ok = w.locks.lockFor(s, writes, keys)
+// nothing is locked. A client that caches gets the messages first that are older than the reply. sources is that of lockFor.
+func (w *Worker) lockKeys(s *command.Session, writes bool, keys []keyspace.Key, sources int) (held []keyspace.Key, ok bool) {
+	held, ok = w.locks.lockFor(s, writes, keys, sources)
 	if ok && w.unusual&tracked != 0 {
 		return w.tracker.begin(s, writes, keys, held)
 	}

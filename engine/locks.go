@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"math"
 	"math/bits"
 	"slices"
 
@@ -127,22 +128,22 @@ func (l *lockSet) returnObservers() {
 // lockFor takes the locks of a command's keys and, if others wait for these who will
 // need more to be served, of those, too: all before the first effect. It returns
 // all keys whose shards are locked; ok is false when the request has to wait for a long
-// command, and nothing is locked.
-func (l *lockSet) lockFor(s *command.Session, writes bool, keys []keyspace.Key) (held []keyspace.Key, ok bool) {
+// command, and nothing is locked. The command adds nothing to the first keys, sources in number, so it serves nobody who waits for them.
+func (l *lockSet) lockFor(s *command.Session, writes bool, keys []keyspace.Key, sources int) (held []keyspace.Key, ok bool) {
 	l.lock(keys)
 	if !writes || !l.e.KS.NeedsMoreKeys() {
 		return keys, true
 	}
-	held = l.lockMore(keys)
+	held = l.lockMore(keys, sources)
 	return held, !l.waitsForPins(s, held)
 }
 
 // lockMore is lockFor when the locks of the keys themselves have been taken.
-func (l *lockSet) lockMore(keys []keyspace.Key) []keyspace.Key {
+func (l *lockSet) lockMore(keys []keyspace.Key, sources int) []keyspace.Key {
 	all := slices.Clip(keys) // appending must not write into the memory of the caller
 	for {
 		known := len(all)
-		for _, k := range all {
+		for _, k := range all[sources:] {
 			// Pins are looked up by key, so they need the real keys.
 			if l.e.KS.CountMore(k) > moreKeysMax && !l.e.KS.Pins.Any() {
 				return l.lockEveryShard(keys)
@@ -188,10 +189,21 @@ var everyShard = func() (keys [keyspace.ShardCount]keyspace.Key) {
 	return keys
 }()
 
+// isEveryShard reports whether keys is everyShard itself.
+func isEveryShard(keys []keyspace.Key) bool {
+	return len(keys) == len(everyShard) && &keys[0] == &everyShard[0]
+}
+
 // lockEveryShard replaces the locks of keys by those of all shards, and returns what lockMore does.
 func (l *lockSet) lockEveryShard(keys []keyspace.Key) []keyspace.Key {
 	l.unlock()
-	l.lock(everyShard[:])
+	l.count = keyspace.ShardCount
+	for w := range l.words {
+		l.words[w] = math.MaxUint64
+	}
+	for shard := range keyspace.ShardCount {
+		l.e.KS.Lock(shard)
+	}
 	if l.e.KS.Pins.Any() { // a long command has begun meanwhile, perhaps on one of the keys
 		return slices.Concat(keys, everyShard[:])
 	}

@@ -251,7 +251,7 @@ func (o *offLoop) run(to *resp.Writer) {
 		w.locks.lock(o.keys)
 		o.held = o.keys
 		if write {
-			o.held = w.locks.lockMore(o.keys)
+			o.held = w.locks.lockMore(o.keys, 0)
 		}
 	} else {
 		if text := o.lockPinned(write); text != "" {
@@ -355,7 +355,7 @@ func (o *offLoop) lockPinned(write bool) (refusal string) {
 		o.w.locks.lock(o.keys)
 		o.held = o.keys
 		if write {
-			o.held = o.w.locks.lockMore(o.keys)
+			o.held = o.w.locks.lockMore(o.keys, 0)
 		}
 		refusal = o.readmit()
 		pinned := refusal == "" && ks.Pins.TryAdd(o.keys, write)

@@ -146,7 +146,7 @@ func (sc *scripting) lockMore(spec *command.Spec, keys []keyspace.Key) (refusal 
 // long commands.
 func (sc *scripting) runConfined(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key) (failed, ran bool) {
 	w := sc.w
-	held, ok := w.lockKeys(s, true, keys)
+	held, ok := w.lockKeys(s, true, keys, 0)
 	if !ok {
 		return false, false
 	}

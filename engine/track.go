@@ -104,7 +104,7 @@ func (ct *cacheTracker) begin(s *command.Session, writes bool, keys, held []keys
 			}
 			ct.locks.unlock()
 			ct.out.pushFirst(s)
-			if held, ok = ct.locks.lockFor(s, writes, keys); !ok {
+			if held, ok = ct.locks.lockFor(s, writes, keys, 0); !ok {
 				return nil, false
 			}
 		}

@@ -163,7 +163,7 @@ func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.
 	if exclusive {
 		ok = tx.w.lockAll(s, exec, tx.keys)
 	} else {
-		held, ok = tx.w.lockKeys(s, txn.Flags&command.Write != 0 || txn.Scripts, tx.keys)
+		held, ok = tx.w.lockKeys(s, txn.Flags&command.Write != 0 || txn.Scripts, tx.keys, 0)
 	}
 	if !ok {
 		return false

@@ -295,9 +295,11 @@ func (r *reading) wait(c *command.Ctx) {
 		until += c.Now
 	}
 	said := c.Args
-	c.Args = slices.Clone(said)
 	for i := range r.streams {
 		if at := r.from + r.streams + i; string(ascii.CString(c.Args[at])) == "$" {
+			if &c.Args[0] == &said[0] {
+				c.Args = slices.Clone(said)
+			}
 			c.Args[at] = r.ids.at(i).Append(nil)
 		}
 	}
@@ -305,6 +307,8 @@ func (r *reading) wait(c *command.Ctx) {
 	c.Args = said
 	if r.claims {
 		c.BlockAgainAt(r.nextClaim(c.Now))
+	} else if r.grouped { // all its IDs are ">", or it would not wait
+		c.BlockInGroup(r.group)
 	}
 }
 

@@ -54,12 +54,11 @@ func (r *reading) serveGroup(c *command.Ctx, i int, s *stream.Stream) bool {
 	g, _ := s.Group(r.group)
 	key := c.Keys[i]
 	fresh := r.ids.at(i) == stream.MaxID
-	last := s.SeekBack(stream.MaxID)
 	var idle idSeq
 	if fresh && r.claims {
 		r.findIdle(c, s, g, &idle)
 	}
-	some := !fresh || idle.n > 0 || last.Valid() && g.Last().Less(last.ID())
+	some := !fresh || idle.n > 0 || hasUndelivered(s, g)
 	if c.Serving && !some {
 		return false // the change of the key has added no entry
 	}
@@ -79,6 +78,15 @@ func (r *reading) serveGroup(c *command.Ctx, i int, s *stream.Stream) bool {
 	recount(c, key, s)
 	c.Dirty++
 	return true
+}
+
+// hasUndelivered reports whether a stream has an entry that a group has not been given yet.
+func hasUndelivered(s *stream.Stream, g stream.Group) bool {
+	if !g.Last().Less(s.LastID()) { // no entry has a larger ID, and this costs no search
+		return false
+	}
+	last := s.SeekBack(stream.MaxID)
+	return last.Valid() && g.Last().Less(last.ID())
 }
 
 // deliver replies the pending entries idle, then entries that the group has not been given yet, and

@@ -90,8 +90,10 @@ type Keyspace struct {
 	shards []Shard
 	// filters are the shards' waitFilters, guarded by their locks.
 	filters []waitFilter
-	groups  []group
-	dbs     []*DB
+	// hasReady has a 1 for each shard whose ready list is not empty, guarded by its lock.
+	hasReady []byte
+	groups   []group
+	dbs      []*DB
 
 	timers *mem.Arena    // blocks of all wheels
 	tick   atomic.Uint64 // the present time in ticks, for new wheels
@@ -152,12 +154,13 @@ func (ks *Keyspace) BySlot() bool { return ks.bySlot }
 
 func newKeyspace(databases int, bySlot bool) *Keyspace {
 	ks := &Keyspace{
-		bySlot:  bySlot,
-		seed:    maphash.MakeSeed(),
-		shards:  make([]Shard, ShardCount),
-		filters: make([]waitFilter, ShardCount),
-		groups:  make([]group, GroupCount),
-		timers:  mem.NewArena(),
+		bySlot:   bySlot,
+		seed:     maphash.MakeSeed(),
+		shards:   make([]Shard, ShardCount),
+		filters:  make([]waitFilter, ShardCount),
+		hasReady: make([]byte, ShardCount),
+		groups:   make([]group, GroupCount),
+		timers:   mem.NewArena(),
 	}
 	ks.Pins.init(ks)
 	ks.backlog.init()

@@ -1,7 +1,9 @@
 package keyspace
 
 import (
+	"bytes"
 	"runtime"
+	"slices"
 	"sync/atomic"
 )
 
@@ -26,6 +28,7 @@ type Wait struct {
 	Gone  bool
 	state atomic.Uint32
 	nodes []waitNode
+	one   [1]waitNode // the memory of nodes if there is one key
 }
 
 // waitNode is the place of a Wait in the queue of one key.
@@ -33,6 +36,7 @@ type waitNode struct {
 	w          *Wait
 	q          *queue
 	prev, next *waitNode
+	group      *waitGroup // nil if the client is in none
 }
 
 // queue holds the clients that wait for one key of one database; the first to come is the head.
@@ -41,6 +45,9 @@ type queue struct {
 	key        Key // with a copy of the bytes
 	head, tail *waitNode
 	first      *waitNode // all clients in front of this one are done, and have only not left yet
+	size       int       // clients
+	groups     map[string]*waitGroup
+	walks      uint64    // how often Ready has returned the queue
 	gone       int       // clients with Wait.Gone
 	more       keyCounts // Wait.More of all clients
 	ready      bool      // the queue is on the shard's ready list
@@ -48,15 +55,15 @@ type queue struct {
 }
 
 // Wait puts w into the queue of each of the keys. The caller holds the locks of
-// their shards. The bytes of the keys are copied.
-func (db *DB) Wait(w *Wait, keys []Key) {
-	w.nodes = make([]waitNode, 0, len(keys))
+// their shards. group is the name of its waitGroup, or empty. It is copied, as are the bytes of the keys.
+func (db *DB) Wait(w *Wait, keys []Key, group []byte) {
+	w.nodes = slices.Grow(w.one[:0], len(keys))
 	for _, k := range keys {
 		q := db.queueOf(k, true)
 		if q.tail != nil && q.tail.w == w {
 			continue // the key was named twice
 		}
-		w.nodes = append(w.nodes, waitNode{w: w, q: q, prev: q.tail})
+		w.nodes = append(w.nodes, waitNode{w: w, q: q, prev: q.tail, group: q.join(group)})
 		n := &w.nodes[len(w.nodes)-1]
 		if q.tail != nil {
 			q.tail.next = n
@@ -77,6 +84,7 @@ func (db *DB) Wait(w *Wait, keys []Key) {
 
 // count adds a client to the sums of the queue (change is 1), or takes it out (-1).
 func (q *queue) count(w *Wait, change int) {
+	q.size += change
 	if w.Gone {
 		q.gone += change
 	}
@@ -168,18 +176,35 @@ func (db *DB) queueOf(k Key, create bool) *queue {
 }
 
 // signal puts the queue of a changed key, if there is one, on the ready list of its shard.
-func (db *DB) signal(s *Shard, k Key) {
-	if q := db.queueOf(k, false); q != nil && !q.ready {
-		q.ready = true
-		s.ready = append(s.ready, q)
+func (db *DB) signal(k Key) {
+	if q := db.queueOf(k, false); q != nil {
+		db.ks.markReady(q)
 	}
+}
+
+// markReady puts a queue on the ready list of its shard, unless it is there.
+func (ks *Keyspace) markReady(q *queue) {
+	if q.ready {
+		return
+	}
+	shard := ShardOf(q.key.Hash)
+	q.ready, ks.hasReady[shard] = true, 1
+	ks.shards[shard].ready = append(ks.shards[shard].ready, q)
+}
+
+// NextReadyShard returns the first shard from a number on whose ready list is not empty, or -1. The caller holds the locks of all shards.
+func (ks *Keyspace) NextReadyShard(from int) int {
+	if i := bytes.IndexByte(ks.hasReady[from:], 1); i >= 0 {
+		return from + i
+	}
+	return -1
 }
 
 // Signal has the clients that wait for a key served, though nothing has changed for those who watch
 // the key. The caller holds the lock of the key's shard.
 func (db *DB) Signal(k Key) {
 	if db.ks.Waits() {
-		db.signal(&db.ks.shards[ShardOf(k.Hash)], k)
+		db.signal(k)
 	}
 }
 
@@ -193,16 +218,18 @@ func (ks *Keyspace) Ready(shard int) (r Ready, ok bool) {
 	for len(s.ready) > 0 {
 		q := s.ready[0]
 		s.ready[0] = nil
-		s.ready = s.ready[1:]
-		if len(s.ready) == 0 {
-			s.ready = nil
+		if len(s.ready) > 1 {
+			s.ready = s.ready[1:]
+		} else {
+			s.ready, ks.hasReady[shard] = s.ready[:0], 0
 		}
 		q.ready = false
 		if q.head != nil {
 			for q.first != nil && q.first.w.state.Load() == done {
 				q.first = q.first.next
 			}
-			return Ready{q.first, q}, true
+			q.walks++
+			return Ready{n: q.first, q: q, undecided: q.size}, true
 		}
 		ks.dropQueue(s, q)
 	}
@@ -212,8 +239,10 @@ func (ks *Keyspace) Ready(shard int) (r Ready, ok bool) {
 // Ready walks the clients that wait for a key, in the order of arrival. The shard of the key stays
 // locked.
 type Ready struct {
-	n *waitNode
-	q *queue
+	n         *waitNode
+	q         *queue
+	group     *waitGroup // of the client that Next has returned last
+	undecided int        // at least the clients from n on whose group is not drained
 }
 
 // Key returns the key that the clients wait for. Its bytes are borrowed while any client waits.
@@ -225,11 +254,16 @@ func (r *Ready) AnyGone() bool { return r.q.gone > 0 }
 // Next returns the next client that still waits, nil at the end. The caller alone may try to serve
 // the client: it must call Served or Unserved.
 func (r *Ready) Next() *Wait {
-	for r.n != nil {
-		w := r.n.w
-		r.n = r.n.next
-		if w.claim() {
-			return w
+	for r.n != nil && r.undecided > 0 {
+		n := r.n
+		r.n, r.group = n.next, n.group
+		if n.group == nil {
+			r.undecided--
+		} else if n.group.drainedIn == r.q.walks {
+			continue
+		}
+		if n.w.claim() {
+			return n.w
 		}
 	}
 	return nil
@@ -289,6 +323,7 @@ func (ks *Keyspace) Leave(w *Wait) {
 
 func (n *waitNode) unlink() {
 	n.q.count(n.w, -1)
+	n.q.leave(n.group)
 	if n.q.first == n {
 		n.q.first = n.next
 	}
@@ -325,7 +360,7 @@ func (ks *Keyspace) dropQueue(s *Shard, q *queue) {
 		}
 	}
 	if len(byHash) == 0 {
-		s.waited = nil
+		s.waited, s.ready = nil, nil
 	}
 }
 
@@ -361,12 +396,10 @@ func (ks *Keyspace) WaitedKeysGone() (n int) {
 // data were exchanged or flushed. Exclusive: no command runs.
 func (ks *Keyspace) signalAll(db *DB) {
 	for i := range ks.shards {
-		s := &ks.shards[i]
-		for _, q := range s.queues() {
+		for _, q := range ks.shards[i].queues() {
 			for ; q != nil; q = q.other {
-				if q.db == db.index && !q.ready {
-					q.ready = true
-					s.ready = append(s.ready, q)
+				if q.db == db.index {
+					ks.markReady(q)
 				}
 			}
 		}

@@ -164,7 +164,7 @@ func (db *DB) modified(k Key) {
 		db.wake(s, k)
 	}
 	if s.waited != nil {
-		db.signal(s, k)
+		db.signal(k)
 	}
 }
 
