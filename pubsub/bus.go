@@ -2,9 +2,12 @@ package pubsub
 
 import (
 	"bytes"
+	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 
+	"kvorum/base/glob"
 	"kvorum/resp"
 )
 
@@ -27,10 +30,10 @@ type Bus struct {
 	mu     sync.Mutex
 	topics [kinds]map[string]*topic
 	names  [kinds][]string // names of the topics; a topic's name stands at topic.at
-	list   []*topic        // the patterns; a pattern stands at topic.at
 
-	patterns patternIndex
-	head     []byte // scratch of encode
+	patterns glob.Index[*topic]
+	matching []*topic // scratch of PublishFrom
+	head     []byte   // scratch of encode
 
 	origins  []*Subscriber // see origin.go
 	idleness Idleness
@@ -41,13 +44,12 @@ type topic struct {
 	name    string
 	glob    []byte // a pattern's name as bytes; nil for a channel
 	kind    Kind
-	at      int // index of the topic in Bus.names, and of a pattern in Bus.list
+	at      int // index of the topic in Bus.names; a message goes to matching patterns in this order
 	count   int // number of subscribers
 	origins int // number of origin subscribers among them
 	protos  [2]int
 	groups  []group
-	filed   *node // where a pattern is in Bus.patterns
-	filedAt int
+	entry   *glob.Entry[*topic] // of a pattern in Bus.patterns
 }
 
 // group is the subscribers of a topic on one loop.
@@ -72,7 +74,7 @@ func (b *Bus) Idle() bool { return b.live[Channel].Load() == 0 && b.live[Pattern
 // returns the number of receivers. The bytes are borrowed.
 //
 // Cost: without subscriptions two loads; else the encoding of the message, with one
-// allocation for each protocol (and each matching pattern), a step per loop, and the lookup of patternindex.go.
+// allocation for each protocol (and each matching pattern), a step per loop, and a lookup in the index of patterns.
 func (b *Bus) Publish(channel, message []byte) (receivers int) {
 	return b.PublishFrom(Here, channel, message)
 }
@@ -107,12 +109,13 @@ func (b *Bus) PublishFrom(from From, channel, message []byte) (receivers int) {
 	if t := b.topics[Channel][string(channel)]; t != nil {
 		receivers = b.send(t, from, channel, message)
 	}
-	if len(b.list) > 0 {
-		matching := b.patterns.matching(b.list, channel)
-		for _, t := range matching {
+	if len(b.names[Pattern]) > 0 {
+		b.matching = b.patterns.AppendMatches(b.matching[:0], channel)
+		slices.SortFunc(b.matching, func(t, other *topic) int { return cmp.Compare(t.at, other.at) })
+		for _, t := range b.matching {
 			receivers += b.send(t, from, channel, message)
 		}
-		clear(matching)
+		clear(b.matching)
 	}
 	b.mu.Unlock()
 	return receivers
@@ -221,8 +224,7 @@ func (b *Bus) topic(k Kind, name []byte) *topic {
 	b.names[k] = append(b.names[k], t.name)
 	if k == Pattern {
 		t.glob = []byte(t.name)
-		b.list = append(b.list, t)
-		b.patterns.add(t)
+		t.entry = b.patterns.Add(t.glob, t)
 	}
 	b.live[k].Add(1)
 	return t
@@ -236,9 +238,7 @@ func (b *Bus) forget(t *topic) {
 	names[t.at], names[last] = names[last], ""
 	b.names[t.kind] = names[:last]
 	if t.kind == Pattern {
-		b.list[t.at], b.list[last] = b.list[last], nil
-		b.list = b.list[:last]
-		b.patterns.remove(t)
+		t.entry.Remove()
 	}
 	delete(b.topics[t.kind], t.name)
 	if last == 0 { // a map does not shrink

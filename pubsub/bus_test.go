@@ -167,11 +167,11 @@ func (m *model) publish(t *testing.T, shard bool, channel string) {
 		}
 	}
 	if !shard {
-		for _, topic := range m.bus.list { // the order of patterns is the bus's own
+		for _, pattern := range m.bus.Names(Pattern) { // the order of patterns is the bus's own
 			for _, c := range m.clients {
-				if c.subs[Pattern][topic.name] && glob.Match([]byte(topic.name), []byte(channel)) {
+				if c.subs[Pattern][pattern] && glob.Match([]byte(pattern), []byte(channel)) {
 					want++
-					c.want = append(c.want, wire(c.sub.Proto()+2, "pmessage", topic.name, channel, text))
+					c.want = append(c.want, wire(c.sub.Proto()+2, "pmessage", pattern, channel, text))
 				}
 			}
 		}

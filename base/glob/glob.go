@@ -18,6 +18,8 @@
 //     happens after the ends were ordered, and bytes from 0x80 to 0xfe then count as
 //     unsigned. An escaped byte in a class keeps its case.
 //
+// Index finds the matching ones among many patterns.
+//
 // The functions are pure and borrow their arguments; any goroutine may call them. Cost: at worst
 // O(len(p)*len(s)), without recursion and allocation. When the pattern fails after a star, only
 // the latest star is tried with more text. An earlier star is never tried again: a longer match
@@ -39,22 +41,6 @@ func Match(p, s []byte) bool {
 // MatchFold is Match with the case of ASCII letters ignored.
 func MatchFold(p, s []byte) bool {
 	return match(p, s, true)
-}
-
-// Literals calls each, from left to right, for the runs p[from:to] of bytes that stand for themselves without an escape. A string that
-// Match accepts contains all of them, and begins with the one whose from is 0.
-func Literals(p []byte, each func(from, to int)) {
-	for from := 0; from < len(p); {
-		size := bytes.IndexAny(p[from:], `*?[\`)
-		if size < 0 {
-			size = len(p) - from
-		}
-		if size > 0 {
-			each(from, from+size)
-		}
-		rest, _ := matchOne(p[from+size:], 0, false) // skips a star as any other byte
-		from = len(p) - len(rest)
-	}
 }
 
 // starsMax is how many stars a pattern may have: with more it matches nothing, because Redis
