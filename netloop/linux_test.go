@@ -431,3 +431,37 @@ func TestParkedLoopHearsEverything(t *testing.T) {
 		}
 	})
 }
+
+// Short messages share records, around long ones and across the end of what is encrypted at once, and arrive unchanged.
+func TestShortMessagesShareRecords(t *testing.T) {
+	const short = 600
+	var want []byte
+	s := start(t, Config{}, &script{serve: func(l *Loop, c *Conn, in []byte) (int, int) {
+		l.Post(func() {
+			for rest, i := want, 1; len(rest) > 0; i++ {
+				size := short
+				if i%150 == 0 {
+					size = 2 * joinedPieceMax
+				}
+				size = min(size, len(rest))
+				c.Share(rest[:size], ownersMany)
+				rest = rest[size:]
+			}
+		})
+		return len(in), 0
+	}})
+	on(t, s.Loops()[0], func() { want = pattern(1, 4*sealMax) })
+	client := dial(t, listenTLS(t, s, testTLS()))
+	write(t, client, []byte("x"))
+	got, reads := make([]byte, len(want)), 0
+	for at := 0; at < len(got); reads++ {
+		n, err := client.Read(got[at:]) // of one record at most
+		if err != nil {
+			t.Fatal(err)
+		}
+		at += n
+	}
+	if string(got) != string(want) || reads > len(want)/short/4 {
+		t.Errorf("%d records; the bytes are right: %t", reads, string(got) == string(want))
+	}
+}

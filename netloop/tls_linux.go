@@ -33,6 +33,8 @@ const (
 	sealMax    = 64 << 10  // most bytes of output that are encrypted before the socket takes them
 	unsentMax  = 256 << 10 // most encrypted bytes that wait for the socket: sealMax, and answers to a peer that keeps asking for new keys
 	minReceive = 4 << 10   // smallest buffer for encrypted input, however little the reader has
+
+	joinedPieceMax = 4 << 10 // longest piece of output that is copied to share a record with others
 )
 
 // tlsBuffers are the buffers that the encrypted connections of a loop share. They are empty between
@@ -41,6 +43,8 @@ type tlsBuffers struct {
 	in    []byte          // encrypted input of the connection that is being read
 	out   []byte          // encrypted output of the connections that are being written
 	sends []encryptedSend // whose output is in out, if the ring writes it
+
+	joined []byte // scratch of transport.encrypt
 }
 
 // transport lies between the socket of a connection and crypto/tls, as the net.Conn of a tls.Conn.
@@ -354,21 +358,38 @@ func (c *Conn) flushTLS() {
 			return
 		}
 		l.pieces = c.out.collect(l.pieces[:0])
-		total := 0
-		for _, chunk := range l.pieces {
-			chunk = chunk[:min(len(chunk), sealMax-total)]
-			if len(chunk) == 0 {
-				break
-			}
-			if _, err := t.conn.Write(chunk); err != nil {
-				c.Close()
-				return
-			}
-			total += len(chunk)
-		}
+		total, err := t.encrypt(l.pieces)
 		clear(l.pieces)
+		if err != nil {
+			c.Close()
+			return
+		}
 		c.wrote(total)
 		t.plain = total
 		written += total
 	}
+}
+
+// encrypt encrypts up to sealMax bytes of some pieces, and returns their number. Short pieces, such as messages, share a record: a
+// record costs both sides more than the copy.
+func (t *transport) encrypt(pieces [][]byte) (total int, err error) {
+	shared := &t.loop.tls
+	for len(pieces) > 0 && total < sealMax && err == nil {
+		count := 1
+		for count < len(pieces) && len(pieces[count-1]) <= joinedPieceMax && len(pieces[count]) <= joinedPieceMax {
+			count++
+		}
+		plain := pieces[0]
+		if count > 1 {
+			shared.joined = shared.joined[:0]
+			for i := 0; i < count && total+len(shared.joined) < sealMax; i++ {
+				shared.joined = append(shared.joined, pieces[i]...)
+			}
+			plain = shared.joined
+		}
+		plain, pieces = plain[:min(len(plain), sealMax-total)], pieces[count:]
+		_, err = t.conn.Write(plain)
+		total += len(plain)
+	}
+	return total, err
 }
