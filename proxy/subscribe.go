@@ -439,10 +439,14 @@ func (c *channels) receivedPush(e *backend.Subscriber, v *resp.Value) {
 		// A message of a subscription that has ended is not for the clients of the next one, who would see a gap behind it.
 	case st.origin == originIdle && (event || string(channel) == command.HelloChannel):
 		// These concern only the replica. What clients publish there counts: they may not know yet that it is no longer the master.
-	case !e.Conn.Backend.Server.InCluster || event || kind == shardTopic:
+	case e.Conn.Backend.Server.InCluster && !event && kind != shardTopic:
+		if st.carries {
+			c.copies.heard(e, t, v)
+		}
+	case !event && st.barrier == nil && len(c.listeners[t]) >= shareOwnersMin && len(text) <= runMessageMax:
+		c.deliverRun(e, t, v.AppendWire(nil), len(text))
+	default:
 		c.deliverInOrder(e, t, v.AppendWire(nil))
-	case st.carries:
-		c.copies.heard(e, t, v)
 	}
 }
 
@@ -483,11 +487,40 @@ func (c *channels) resyncSoon() {
 
 func (c *channels) resyncAfter(delay time.Duration) { c.loopPool.loop.timers.Soon(&c.resync, delay) }
 
-// deliver sends a message to the clients of a topic. The message belongs to them from now on.
-func (c *channels) deliver(t topic, message []byte) {
+// A run is consecutive messages of one channel that have arrived together. Many clients get it in one step each.
+const (
+	runMessageMax = 4 << 10 // bytes of the text of its first message
+	runMax        = 8 << 10 // bytes at which it takes no further message
+)
+
+// deliverRun is deliver for a message whose text has some bytes, and for the rest of its run.
+func (c *channels) deliverRun(e *backend.Subscriber, t topic, run []byte, textSize int) {
+	head := run[:len(run)-len(resp.AppendBulkHead(nil, textSize))-textSize-len("\r\n")]
+	var starts []int
+	for len(run) < runMax {
+		message := e.TakeNext(head)
+		if message == nil {
+			break
+		}
+		starts = append(starts, len(run))
+		run = append(run, message...)
+	}
+	c.deliver(t, run, starts...)
+}
+
+// deliver sends a message to the clients of a topic. The message belongs to them from now on. If it is a run, starts says where its
+// further messages begin.
+func (c *channels) deliver(t topic, message []byte, starts ...int) {
 	listeners := c.listeners[t]
 	var push []byte // the message as RESP3 has it
-	message[0] = '*'
+	setType := func(b []byte, kind byte) []byte {
+		b[0] = kind
+		for _, at := range starts {
+			b[at] = kind
+		}
+		return b
+	}
+	setType(message, '*')
 	for s := range listeners {
 		if s.revokedAtNode() {
 			continue
@@ -495,7 +528,7 @@ func (c *channels) deliver(t topic, message []byte) {
 		b := message
 		if s.kind.Proto == 3 {
 			if push == nil {
-				push = append([]byte{'>'}, message[1:]...)
+				push = setType(slices.Clone(message), '>')
 			}
 			b = push
 		}
@@ -510,6 +543,9 @@ type audience struct {
 
 	mu     sync.Mutex
 	counts [topicKinds]map[string]int64
+
+	patterns glob.Index[string] // the names in counts[patternTopic]
+	entries  map[string]*glob.Entry[string]
 }
 
 func (a *audience) add(t topic, n int64) {
@@ -522,7 +558,24 @@ func (a *audience) add(t topic, n int64) {
 	if a.counts[t.kind][t.name] == 0 {
 		delete(a.counts[t.kind], t.name)
 	}
+	if t.kind == patternTopic {
+		a.indexLocked(t.name)
+	}
 	a.size.Add(n)
+}
+
+// indexLocked updates the index after the count of a pattern has changed.
+func (a *audience) indexLocked(pattern string) {
+	entry, counted := a.entries[pattern], a.counts[patternTopic][pattern] != 0
+	if entry == nil && counted {
+		if a.entries == nil {
+			a.entries = map[string]*glob.Entry[string]{}
+		}
+		a.entries[pattern] = a.patterns.Add([]byte(pattern), pattern)
+	} else if entry != nil && !counted {
+		entry.Remove()
+		delete(a.entries, pattern)
+	}
 }
 
 // of returns the count of a channel. withPatterns adds the counts of the patterns that match it.
@@ -534,10 +587,9 @@ func (a *audience) of(kind topicKind, channel []byte, withPatterns bool) int64 {
 	defer a.mu.Unlock()
 	n := a.counts[kind][string(channel)]
 	if withPatterns {
-		for pattern, count := range a.counts[patternTopic] {
-			if glob.Match([]byte(pattern), channel) {
-				n += count
-			}
+		var few [4]string
+		for _, pattern := range a.patterns.AppendMatches(few[:0], channel) {
+			n += a.counts[patternTopic][pattern]
 		}
 	}
 	return n

@@ -144,8 +144,13 @@ func (p *Backend) Connect(kind Kind) (k *Conn, problem []byte) {
 	return k, nil
 }
 
-// spareMax is how many private connections of a server are kept while no client needs them.
-const spareMax = 64
+// spareKept is how many private connections of a server are kept for UnusedMax while no client needs them. Further ones are kept only for
+// SweepEvery: hundreds of workers may have a job at one moment and block again at the next, and a new connection costs many requests.
+// Bound: with further ones, the server has no more private connections than clients have used at once.
+const spareKept = 64
+
+// surplus returns the spare connections beyond spareKept, which are those that have been unused for the longest time.
+func (p *Backend) surplus() []*Conn { return p.spare[:max(len(p.spare)-spareKept, 0)] }
 
 // Borrow returns a connection for one client alone, or an error reply if the server is down. The client ends it by Conn.Release or Conn.Close.
 func (p *Backend) Borrow(kind Kind) (k *Conn, problem []byte) {
@@ -156,12 +161,17 @@ func (p *Backend) Borrow(kind Kind) (k *Conn, problem []byte) {
 			return k, nil
 		}
 	}
+	if len(p.surplus()) > 0 { // it is of another kind, and makes room
+		k = p.spare[0]
+		p.spare = slices.Delete(p.spare, 0, 1)
+		k.Close()
+	}
 	return p.Connect(kind)
 }
 
 // Release keeps a private connection for the next client if the connection is as it was after its handshake, and closes it otherwise.
 func (k *Conn) Release() {
-	if p := k.Backend; k.state == ready && k.Idle() && len(p.spare) < spareMax {
+	if p := k.Backend; k.state == ready && k.Idle() {
 		k.usedAt = p.Group.Loop.Now()
 		p.spare = append(p.spare, k)
 		return

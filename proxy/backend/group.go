@@ -114,6 +114,11 @@ func (g *Group) WaitDeadline(since int64) int64 {
 func (g *Group) CloseUnused(retire func(p *Backend)) {
 	now := g.Loop.Now()
 	for s, p := range g.Backends {
+		for _, k := range slices.Clone(p.surplus()) {
+			if time.Duration(now-k.usedAt) > SweepEvery {
+				k.Close()
+			}
+		}
 		for _, k := range slices.Concat(p.Shared, p.spare) {
 			outdated := k.multiplexed != g.multiplexed(k.Kind)
 			if p.InLayout && k.Kind == (Kind{Proto: 2}) && !outdated || !k.Idle() {

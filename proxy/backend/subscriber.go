@@ -39,6 +39,7 @@ type Subscriber struct {
 	awaitedAt int64  // since when pings have waited without any input from the server
 	wokeAt    int64  // when the server has last ended a silence of SilenceShort; 0 if never
 	backlog   int    // bytes that addToBacklog has counted since the server's last input
+	unread    []byte // while the Listener receives: the input behind its value
 	Works     bool   // the server has answered a PING
 	Refused   bool   // the server has refused to send messages
 	Kept      bool   // Maintain leaves the connection open although its server is no master; the Listener closes it
@@ -163,10 +164,25 @@ func (e *Subscriber) serve(in []byte) (consumed, need int) {
 		if n == 0 {
 			return consumed, wanted
 		}
+		e.unread = in[consumed+n:]
 		e.take(&v, in[consumed:consumed+n])
-		consumed += n
+		consumed, e.unread = len(in)-len(e.unread), nil
 	}
 	return consumed, 0
+}
+
+// TakeNext returns the next message if it has arrived and begins with head, and nil otherwise. The Listener then does not get it again.
+// Only for Listener.Received, whose value it invalidates. The bytes are borrowed.
+func (e *Subscriber) TakeNext(head []byte) (message []byte) {
+	if !bytes.HasPrefix(e.unread, head) {
+		return nil
+	}
+	_, n, _, _ := e.set.group.Loop.Parser.Next(e.unread) // serve meets an error again
+	if n == 0 {
+		return nil
+	}
+	message, e.unread = e.unread[:n], e.unread[n:]
+	return message
 }
 
 // take handles one reply or message, whose bytes are raw.
