@@ -26,13 +26,13 @@ var (
 
 // appPatterns returns the patterns that are measured everywhere.
 func appPatterns() []pattern {
-	news := func(subscribers, depth, batches int) broadcast {
+	toChannel := func(subscribers, depth, batches int) broadcast {
 		return broadcast{subscribers, depth, batches, "SUBSCRIBE news", "PUBLISH news " + message}
 	}
 	return []pattern{
-		{"PUBLISH to 1 subscriber, P=16", news(1, 16, 1500).prepare},
-		{"PUBLISH to 10 subscribers", news(10, 1, 800).prepare},
-		{"PUBLISH to 1000 subscribers, P=16", news(1000, 16, 10).prepare},
+		{"PUBLISH to 1 subscriber, P=16", toChannel(1, 16, 1500).prepare},
+		{"PUBLISH to 10 subscribers", toChannel(10, 1, 800).prepare},
+		{"PUBLISH to 1000 subscribers, P=16", toChannel(1000, 16, 10).prepare},
 		{"PUBLISH of 100 KB to 10 subscribers", broadcast{10, 1, 60, "SUBSCRIBE news", "PUBLISH news " + largeMessage}.prepare},
 		{"SPUBLISH to 50 subscribers, P=16", broadcast{50, 16, 150, "SSUBSCRIBE news", "SPUBLISH news " + message}.prepare},
 		{"PUBLISH among 1000 patterns `room:N:*`, P=16", amongPatterns("room:%v:*")},
