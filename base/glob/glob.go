@@ -18,6 +18,8 @@
 //     happens after the ends were ordered, and bytes from 0x80 to 0xfe then count as
 //     unsigned. An escaped byte in a class keeps its case.
 //
+// Index finds the matching ones among many patterns.
+//
 // The functions are pure and borrow their arguments; any goroutine may call them. Cost: at worst
 // O(len(p)*len(s)), without recursion and allocation. When the pattern fails after a star, only
 // the latest star is tried with more text. An earlier star is never tried again: a longer match
