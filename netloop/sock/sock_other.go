@@ -18,14 +18,6 @@ func Recv(fd int32, b []byte) int { return result(syscall.Read(int(fd), b)) }
 // Send writes b, which must not be empty. It returns the bytes written or -errno.
 func Send(fd int32, b []byte) int { return result(syscall.Write(int(fd), b)) }
 
-// result returns n, or -errno if a system call has failed.
-func result(n int, err error) int {
-	if e, failed := err.(syscall.Errno); failed {
-		return -int(e)
-	}
-	return n
-}
-
 // SendQueue is Unacknowledged for a descriptor. Only Linux is asked.
 func SendQueue(int32) (bytes int, known bool) { return 0, false }
 

@@ -12,6 +12,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/client"
 	"kvorum/client/resolve"
+	"kvorum/netloop/sock"
 	rules "kvorum/rules/cluster"
 	"kvorum/rules/cluster/bus"
 )
@@ -63,7 +64,7 @@ func (w world) dial(to rules.Dial) {
 			source = w.o.Source()
 		}
 		conn, err := client.DialOn(ctx, w.o.Resolver, resolve.Options{KeepAlive: -1}, source, client.Address(to.IP, to.Port), func(error) {})
-		conn = asSocket(conn)
+		conn = sock.Raw(conn)
 		if err == nil && w.o.Encrypt != nil {
 			conn, err = w.o.Encrypt(ctx, conn, to.IP)
 		}
@@ -105,7 +106,7 @@ func (d *Driver) accept(from net.Listener) {
 		}
 		d.o.Log.Verbosef("Accepting cluster node connection from %s", conn.RemoteAddr())
 		d.start(func() {
-			conn := asSocket(conn)
+			conn := sock.Raw(conn)
 			if d.o.EncryptAccepted != nil {
 				ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
 				defer cancel()
@@ -242,8 +243,8 @@ func (w world) send(id rules.LinkID, packet []byte) {
 		return
 	}
 	inCommand := w.settles || w.publishes
-	if s, plain := l.conn.(*socket); plain && l.queued == 0 && !inCommand {
-		n := s.tryWrite(packet)
+	if s, plain := l.conn.(*sock.Conn); plain && l.queued == 0 && !inCommand {
+		n := s.TryWrite(packet)
 		if n == len(packet) {
 			w.machine.Recycle(packet)
 			return

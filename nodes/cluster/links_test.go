@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"kvorum/base/logx"
+	"kvorum/netloop/sock"
 	rules "kvorum/rules/cluster"
 	"kvorum/rules/cluster/bus"
 )
@@ -73,7 +74,7 @@ func TestPacketsKeepTheirOrderOnAFullSocket(t *testing.T) {
 	defer theirs.Close()
 
 	d := New(Options{Machine: rules.New(rules.Settings{Timeout: 1000}, 1)})
-	l := &busConn{id: 1, conn: asSocket(ours)}
+	l := &busConn{id: 1, conn: sock.Raw(ours)}
 	d.links[l.id] = l
 	var want []byte
 	d.mu.Lock()
@@ -84,7 +85,7 @@ func TestPacketsKeepTheirOrderOnAFullSocket(t *testing.T) {
 	}
 	d.mu.Unlock()
 
-	in, have := asSocket(theirs), make([]byte, len(want))
+	in, have := sock.Raw(theirs), make([]byte, len(want))
 	if _, err := io.ReadFull(in, have); err != nil || !bytes.Equal(have, want) {
 		t.Errorf("other bytes have arrived; error %v", err)
 	}

@@ -40,6 +40,7 @@ import (
 	"kvorum/feed"
 	"kvorum/frontend"
 	"kvorum/nodes/repl/driver"
+	"kvorum/netloop/sock"
 	"kvorum/persist"
 	"kvorum/process"
 	"kvorum/pubsub"
@@ -286,7 +287,7 @@ func (r *Node) Dial(ctx context.Context, host string, port int, timeout time.Dur
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	conn, err = r.front.Sockets.EncryptLink(ctx, conn, host)
+	conn, err = r.front.Sockets.EncryptLink(ctx, sock.RawWhileBusy(conn), host)
 	if err != nil {
 		return nil, err
 	}
