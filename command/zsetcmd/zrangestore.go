@@ -65,7 +65,7 @@ const (
 func (q *query) copyRange(c *command.Ctx, to, from *zset.Set, first, count int) {
 	lim, pause := c.Packing.ZSet, c.Pause()
 	var f zset.Filler
-	f.Start(to, q.reverse)
+	f.Start(to)
 	if count > lim.Entries {
 		for n := 0; n < count; n += reserveStep {
 			pause()
@@ -77,13 +77,17 @@ func (q *query) copyRange(c *command.Ctx, to, from *zset.Set, first, count int) 
 		}
 	}
 
+	if q.reverse { // the result is the same, and costs less in ascending order
+		first -= count - 1
+	}
 	var at zset.Cursor
 	for from.At(first, &at); count > 0; count-- {
 		pause()
+		at.PrefetchAhead()
 		member := at.Member()
 		c.Draft(len(member) + command.MemberOverhead - bucketShare)
 		f.Add(member, at.Score(), lim, &c.Buf)
-		at.Step(q.reverse)
+		at.Next()
 	}
 	f.Finish()
 }

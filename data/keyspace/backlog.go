@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"kvorum/data/mem"
+	"kvorum/data/object"
 )
 
 // backlog is what waits to be freed: large values whose keys are gone, and flushed databases. Each is a job. A goroutine takes a
@@ -73,6 +74,7 @@ func (b *backlog) countFreed(records int64) {
 
 // addOrphan adds a large value, which pending counts already.
 func (b *backlog) addOrphan(h mem.Handle) {
+	object.PrepareFree(h)
 	b.mu.Lock()
 	b.countJobLocked()
 	b.orphans = append(b.orphans, h)

@@ -22,15 +22,26 @@ func NewRemains(t Type, a *mem.Arena, buckets *table.Table, gone btree.Tree) mem
 	return NewNameless(t, EncRemains, root)
 }
 
+// PrepareFree may be called for a record before the first FreeSome. The members of a sorted set are then freed in the order of its tree, which is
+// often their order in memory. In the order of the table each costs a cache miss, and another one when its block is allocated again.
+func PrepareFree(h mem.Handle) {
+	if d := Load(h); d.Type() == ZSet && d.Encoding() == EncSkiplist {
+		SetRoot(h, Root(h), EncRemains)
+	}
+}
+
+// bucketEntries is the estimated number of elements of a bucket, so of one unit of a budget.
+const bucketEntries = 7
+
 func (remainsValue) free(a *mem.Arena, root mem.Handle, budget int) (done bool) {
 	t := table.Load(root)
-	done = t.Clear(a, budget, func(mem.Handle) {})
+	done = t.Clear(a, budget*bucketEntries, func(mem.Handle) {})
 	t.Save(root)
 	if !done {
 		return false
 	}
 	gone := LoadOrder(root)
-	done = gone.Clear(a, max(budget/leafEntries, 1), func(e btree.Entry) { FreeElement(mem.Handle(e.B)) })
+	done = gone.Clear(a, max(budget*bucketEntries/leafEntries, 1), func(e btree.Entry) { FreeElement(mem.Handle(e.B)) })
 	SaveOrder(&gone, root)
 	return done
 }

@@ -288,6 +288,9 @@ func (t *Tree) clear(a *mem.Arena, n node, budget *int, free func(Entry)) (done 
 			return false
 		}
 		*budget--
+		if t.names != nil {
+			prefetchItems(n)
+		}
 		for i := range n.len() {
 			free(n.entry(i))
 		}

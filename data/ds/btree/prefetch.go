@@ -21,3 +21,22 @@ func prefetchLeaf(n node) {
 	}
 	mem.Prefetch16(&addrs, nodeLines)
 }
+
+// PrefetchAhead prefetches the items of a leaf of a keyed tree when the cursor is on its first entry.
+func (c *Cursor) PrefetchAhead() {
+	if l := c.leaf(); l.i == 0 && l.n != 0 {
+		prefetchItems(l.n)
+	}
+}
+
+// prefetchItems prefetches the first cache line of all items of a leaf of a keyed tree.
+func prefetchItems(n node) {
+	var addrs [16]uintptr
+	for from, count := 0, n.len(); from < count; from += len(addrs) {
+		some := min(count-from, len(addrs))
+		for i := range some {
+			addrs[i] = uintptr(mem.Ptr(mem.Handle(n.entry(from + i).B)))
+		}
+		mem.Prefetch16(&addrs, some)
+	}
+}

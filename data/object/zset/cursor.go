@@ -77,6 +77,13 @@ func (c *Cursor) Next() bool {
 	return c.c.Next()
 }
 
+// PrefetchAhead prefetches members behind the cursor. A long walk calls it before each Next.
+func (c *Cursor) PrefetchAhead() {
+	if !c.s.pack {
+		c.c.PrefetchAhead()
+	}
+}
+
 // Prev moves the cursor to the member before. On the first member it does not move and returns
 // false.
 func (c *Cursor) Prev() bool {

@@ -8,14 +8,13 @@ import (
 	"kvorum/data/object"
 )
 
-// Filler fills a new set with distinct members that come in ascending or in descending order, such as a range of another set. The
+// Filler fills a new set with distinct members that come in ascending order, such as a range of another set. The
 // result is that of Put, but neither the table nor the tree is searched, and no bucket is split. Nothing else may use the set
 // between Start and Finish.
 type Filler struct {
-	s          *Set
-	descending bool
-	reserved   table.Table  // empty buckets, until the set is unpacked
-	edge       btree.Cursor // where the next member belongs, once the set is unpacked
+	s        *Set
+	reserved table.Table  // empty buckets, until the set is unpacked
+	edge     btree.Cursor // where the next member belongs, once the set is unpacked
 
 	// The newest elements enter the table later, when their buckets have been prefetched.
 	pending int
@@ -24,7 +23,7 @@ type Filler struct {
 }
 
 // Start begins to fill s, which must be empty and packed. f must be zero.
-func (f *Filler) Start(s *Set, descending bool) { f.s, f.descending = s, descending }
+func (f *Filler) Start(s *Set) { f.s = s }
 
 // Reserve allocates the buckets for count members in all, before the first is added. Calls with a growing count do it in slices. The
 // set must get too many members to stay packed.
@@ -33,11 +32,7 @@ func (f *Filler) Reserve(count int) { f.reserved.Widen(f.s.arena, count) }
 // Unpack is [Set.Unpack].
 func (f *Filler) Unpack() {
 	f.s.unpackInto(f.reserved)
-	if f.descending {
-		f.edge = f.s.order.First()
-	} else {
-		f.edge = f.s.order.End()
-	}
+	f.edge = f.s.order.End()
 }
 
 // Add adds the next member. The arguments are those of [Set.Put].
@@ -45,7 +40,7 @@ func (f *Filler) Add(member []byte, score float64, lim Limits, buf *[]byte) {
 	s := f.s
 	if s.pack {
 		if s.staysPacked(member, lim) {
-			s.insertPackedAt(s.packedEdge(f.descending), member, score, buf)
+			s.insertPackedAt(listpack.End(object.Packed(s.rec)), member, score, buf)
 			return
 		}
 		f.Unpack()
@@ -53,23 +48,13 @@ func (f *Filler) Add(member []byte, score float64, lim Limits, buf *[]byte) {
 
 	e := object.NewMember(s.arena, member, score)
 	f.edge.Insert(s.arena, btree.Entry{A: word(score), B: uint64(e)})
-	if !f.descending {
-		f.edge.Next()
-	}
+	f.edge.Next()
 
 	f.elems[f.pending], f.hashes[f.pending] = e, s.PrefetchBucket(member)
 	f.pending++
 	if f.pending == prefetchBatch {
 		f.flush()
 	}
-}
-
-// packedEdge returns the position before the first member of a packed set, or after the last one.
-func (s *Set) packedEdge(first bool) int {
-	if first {
-		return listpack.HeaderSize
-	}
-	return listpack.End(object.Packed(s.rec))
 }
 
 func (f *Filler) flush() {

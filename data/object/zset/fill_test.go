@@ -16,21 +16,18 @@ func TestFillerEqualsPut(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	a := mem.NewArena()
 	defer a.Close()
-	for round := range 100 {
-		lim, descending := Limits{Entries: r.IntN(60), Value: 1 + r.IntN(4)}, round%2 == 0
+	for range 100 {
+		lim := Limits{Entries: r.IntN(60), Value: 1 + r.IntN(4)}
 		pairs := make([]pair, r.IntN(1<<r.IntN(14)))
 		for i := range pairs {
 			pairs[i] = pair{fmt.Sprint(i), randomScore(r)}
 		}
 		slices.SortFunc(pairs, order)
-		if descending {
-			slices.Reverse(pairs)
-		}
 
 		have, want := Begin(a, nil, 0, new(Set)), Begin(a, nil, 0, new(Set))
 		var f Filler
 		var buf []byte
-		f.Start(have.Set, descending)
+		f.Start(have.Set)
 		if len(pairs) > lim.Entries {
 			f.Reserve(r.IntN(len(pairs)))
 			f.Reserve(len(pairs))
@@ -53,7 +50,9 @@ func TestFillerEqualsPut(t *testing.T) {
 				t.Fatalf("%v has rank %d and score %v, %v; want rank %d", p, rank, score, ok, wantRank)
 			}
 		}
-		have.Free()
+		object.PrepareFree(have.Rec)
+		for !object.FreeSome(have.Rec, 1+r.IntN(20)) {
+		}
 		want.Free()
 		if n := a.UsedBytes(); n != 0 {
 			t.Fatalf("%d bytes left", n)
