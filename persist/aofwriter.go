@@ -43,8 +43,11 @@ const (
 	aofLagMax   = 1 << 30
 	aofLagShare = 4
 	// aofLinger is the pause between two polls of the stream while effects come for which no reply waits, as on a
-	// replica. Without it each of them would wake the writer's goroutine.
-	aofLinger = time.Millisecond
+	// replica. Without it each of them would wake the writer's goroutine. After a round of less than aofLingerBytes the pause is
+	// aofLingerLong: a round costs three context switches, and so few bytes can wait in the window.
+	aofLinger      = time.Millisecond
+	aofLingerLong  = 5 * time.Millisecond
+	aofLingerBytes = 256 << 10
 	// aofRetry is the pause after an error of writing.
 	aofRetry = time.Second
 	// aofSlowSync is how long a sync may take before it is counted as slow.
@@ -225,7 +228,9 @@ func (w *aofWriter) run() {
 		if wait == 0 {
 			byLoops := w.loops.wrote
 			w.loops.wrote = false
-			wait = w.plan(w.round(), byLoops)
+			from := w.cursor.Offset()
+			again := w.round()
+			wait = w.plan(again, w.cursor.Offset()-from, byLoops)
 			wait = min(wait, w.probeDisk())
 		}
 		timer.Reset(wait)
@@ -245,14 +250,17 @@ func (w *aofWriter) run() {
 	}
 }
 
-// plan returns for how long the writer's goroutine sleeps after a round that returned again. byLoops says that event
-// loops have written since the round before.
-func (w *aofWriter) plan(again time.Duration, byLoops bool) time.Duration {
+// plan returns for how long the writer's goroutine sleeps after a round that has written some bytes and returned again. byLoops says
+// that event loops have written since the round before.
+func (w *aofWriter) plan(again time.Duration, bytes int64, byLoops bool) time.Duration {
 	switch always := w.owner.fsyncPolicy() == fsyncAlways; {
 	case again < 0 && always:
 		return 0
 	case again < 0:
 		w.loops.wokenBy.Store(wokenByReplies)
+		if bytes < aofLingerBytes {
+			return aofLingerLong
+		}
 		return aofLinger
 	case byLoops && !w.failing && (again == 0 || !always):
 		return w.rest()

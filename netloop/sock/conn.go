@@ -19,7 +19,7 @@ import (
 const (
 	rawBytesMax = 256 << 10             // bounds one raw system call, during which the garbage collector cannot stop the thread
 	rawPeriod   = 10 * time.Millisecond // the monitor's own interval in a busy process
-	rawReadsMin = 16                    // reads in a period, after which the next period is worth its timer
+	rawReadsMin = 8                     // reads in a period, after which the next period is worth its timer
 )
 
 // Conn is a TCP connection of a goroutine that uses raw system calls, which is safe because they never block.
