@@ -67,7 +67,8 @@ const (
 	idListener = -2
 
 	// pollForNs is for how long a busy loop polls before it sleeps. It polls only once if one poll takes pollCostMax or
-	// more (docs/design/event-loop.md). Loops poll like this only if there are more processors than loops (Server.spareCPU).
+	// more (docs/design/event-loop.md). Loops poll like this only if there are more processors than loops (Server.spareCPU), and while it pays
+	// (spin_linux.go).
 	pollForNs   = 13_000
 	pollCostMax = 600 * time.Nanosecond
 
@@ -106,6 +107,7 @@ type sysLoop struct {
 	iov       [batchMax]syscall.Iovec
 	pieces    [][]byte
 	idle      bool     // the last sleep was longer than idleNs, or the loop is crowded
+	spinner   spinner  // decides whether the loop polls more than once before it sleeps
 	pauser    pauser   // decides about pauses before the loop sleeps
 	linger    lingerer // decides whether the loop polls for an answer before it sleeps
 	yielded   int64    // Mono at which the loop yielded last
@@ -329,17 +331,18 @@ func (l *Loop) poll(timeoutMs int) int {
 		}
 	}
 	if timeoutMs == 0 || !l.idle && l.server.spareCPU && !l.pollIsVain() {
-		for end := l.server.Mono() + l.pollNs; ; {
-			if n := epollPoll(l.epfd, l.events); n > 0 {
+		if n := epollPoll(l.epfd, l.events); n > 0 {
+			l.vainPolls = 0
+			return n
+		}
+		l.vainPolls++
+		if timeoutMs == 0 {
+			return 0
+		}
+		if l.pollNs > 0 && !l.pauser.on && l.spinner.tries() {
+			if n := l.spin(); n > 0 {
 				l.vainPolls = 0
 				return n
-			}
-			l.vainPolls++
-			if timeoutMs == 0 {
-				return 0
-			}
-			if l.pauser.on || l.server.Mono() >= end {
-				break
 			}
 		}
 		if l.pauser.on {

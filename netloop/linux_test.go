@@ -377,6 +377,32 @@ func TestPollTime(t *testing.T) {
 	}
 }
 
+func TestLoopSpinsOnlyWhileItPays(t *testing.T) {
+	const sleeps = 10 * spinsSkipped
+	var s spinner
+	for _, c := range []struct {
+		name        string
+		gapsNs      []int64 // until the next request, in turn
+		least, most int     // spins
+	}{
+		{"fast clients", []int64{pollForNs / 4}, sleeps, sleeps},
+		{"a slow client", []int64{2 * pollForNs}, 1, sleeps / 40},
+		{"fast clients again, with some gaps", []int64{pollForNs / 4, pollForNs / 4, 2 * pollForNs}, sleeps - spinsSkipped, sleeps},
+		{"requests that mostly come too late", []int64{pollForNs / 2, 2 * pollForNs, 2 * pollForNs}, 1, sleeps / 10},
+	} {
+		spins := 0
+		for i := range sleeps {
+			if gap := c.gapsNs[i%len(c.gapsNs)]; s.tries() {
+				spins++
+				s.ended(min(gap, pollForNs), gap < pollForNs)
+			}
+		}
+		if spins < c.least || spins > c.most {
+			t.Errorf("%s: %d spins before %d sleeps, want %d to %d", c.name, spins, sleeps, c.least, c.most)
+		}
+	}
+}
+
 // deep uses n KiB of stack.
 //
 //go:noinline
