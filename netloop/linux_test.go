@@ -381,9 +381,9 @@ func TestLoopSpinsOnlyWhileItPays(t *testing.T) {
 	const sleeps = 10 * spinsSkipped
 	var s spinner
 	for _, c := range []struct {
-		name        string
-		gapsNs      []int64 // until the next request, in turn
-		least, most int     // spins
+		name               string
+		gapsNs             []int64 // until the next request, in turn
+		spinsMin, spinsMax int
 	}{
 		{"fast clients", []int64{pollForNs / 4}, sleeps, sleeps},
 		{"a slow client", []int64{2 * pollForNs}, 1, sleeps / 40},
@@ -397,8 +397,8 @@ func TestLoopSpinsOnlyWhileItPays(t *testing.T) {
 				s.ended(min(gap, pollForNs), gap < pollForNs)
 			}
 		}
-		if spins < c.least || spins > c.most {
-			t.Errorf("%s: %d spins before %d sleeps, want %d to %d", c.name, spins, sleeps, c.least, c.most)
+		if spins < c.spinsMin || spins > c.spinsMax {
+			t.Errorf("%s: %d spins before %d sleeps, want %d to %d", c.name, spins, sleeps, c.spinsMin, c.spinsMax)
 		}
 	}
 }
