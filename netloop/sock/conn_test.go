@@ -86,9 +86,11 @@ func TestConnBehavesLikeItsSocket(t *testing.T) {
 			if n := <-written; err != nil || n != len(want) || !bytes.Equal(have, want) {
 				t.Errorf("%d of %d bytes are written, and the echo has %d or differs: %v", n, len(want), len(have), err)
 			}
+		})
 
-			ours, theirs = connect(t)
-			conn = wrap(ours)
+		t.Run(name+" fails", func(t *testing.T) {
+			ours, theirs := connect(t)
+			conn, have := wrap(ours), make([]byte, 1)
 			fails := func(err, want error) {
 				t.Helper()
 				if !errors.Is(err, want) {
@@ -96,9 +98,9 @@ func TestConnBehavesLikeItsSocket(t *testing.T) {
 				}
 			}
 			fails(conn.SetDeadline(time.Now()), nil)
-			_, err = conn.Read(have)
+			_, err := conn.Read(have)
 			fails(err, os.ErrDeadlineExceeded)
-			_, err = conn.Write(have[:1])
+			_, err = conn.Write(have)
 			fails(err, os.ErrDeadlineExceeded)
 			fails(conn.SetDeadline(time.Time{}), nil)
 			fails(theirs.(*net.TCPConn).SetLinger(0), nil)
