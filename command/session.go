@@ -52,7 +52,7 @@ const (
 	Paced          // the next request is Postponed because of Throttled
 	FsyncAsked     // with AckAsked: a client of the master waits for this replica's fsync
 	RemovesCopies  // no client: the session deletes keys that another node of the cluster has
-	TakesForMaster // the client connected while this replica was the master of a group or of Sentinels
+	TakesForMaster // the client probably takes this replica, a former master of a group or of Sentinels, for the master
 )
 
 // AfterRequest are the flags that a worker has to look at after a request.

@@ -23,6 +23,8 @@ const (
 	lateWriters = 30 * time.Second
 	// lateReaders is the same for clients that get LOADING. They may want a replica, so they are dismissed once, after this time.
 	lateReaders = time.Second
+	// latePublishers is for how long all messages are refused. Afterwards, a new client that publishes here may want a replica.
+	latePublishers = 5 * time.Second
 )
 
 // replacement says when this server has ceased to be the master.
@@ -46,10 +48,15 @@ func (f *Frontend) NoteRole(replica bool) {
 	f.replaced.Store(r)
 }
 
-// takesForMaster reports whether a client has connected while this replica was the master of a group or of Sentinels.
+// takesForMaster reports whether a client has connected while this replica was the master of a group or of Sentinels, or whether
+// Sentinels may still send clients here.
 func (f *Frontend) takesForMaster(clientID uint64) bool {
-	r := f.replaced.Load()
-	return r != nil && clientID < r.formerBelow || f.commits.predatesDemotion(clientID)
+	if r := f.replaced.Load(); r != nil && r.formerBelow != 0 {
+		if clientID < r.formerBelow || time.Duration(f.Clock.MonoNs()-r.atMono) < latePublishers {
+			return true
+		}
+	}
+	return f.commits.predatesDemotion(clientID)
 }
 
 // NoteSentinelKill implements command.ClientHost.
