@@ -38,7 +38,7 @@ type copyLog struct {
 	ahead  messageLog // sent by the connection, and not delivered
 	behind messageLog // delivered, and not sent by the connection
 
-	// untracked says that behind is incomplete: the connection was not ready, or silent for too many messages. What it sends is ignored
+	// untracked says that behind is incomplete: the connection was silent for too many messages. What it sends is ignored
 	// until its server has been awake for a moment, because it may have been delivered long ago.
 	untracked bool
 }
@@ -86,8 +86,6 @@ func (d *dedup) deliver(from *backend.Subscriber, m loggedMessage) {
 	for _, e := range d.channels.ByBackend {
 		switch log := &stateOf(e).copies; {
 		case e == from || log.untracked || !stateOf(e).carries:
-		case !e.Conn.Ready():
-			log.untracked = true
 		case !log.ahead.match(m.hash):
 			log.behind.add(loggedMessage{at: now, hash: m.hash})
 		}

@@ -160,10 +160,10 @@ func (c *channels) isReliedOn(t topic) bool {
 	return false
 }
 
-// wasSubscribed reports whether a client that is subscribed to a topic has asked for that before a time.
+// wasSubscribed reports whether a client's subscription to a topic has been in force since before a time.
 func (c *channels) wasSubscribed(t topic, at int64) bool {
 	for _, by := range c.listeners[t] {
-		if by.drawnAt < at {
+		if by.finished && by.finishedAt < at {
 			return true
 		}
 	}

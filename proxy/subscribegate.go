@@ -35,13 +35,14 @@ type subscribeGate struct {
 
 // ticket is a subscription under way. Only its event loop uses it, but for released, which subscribeGate.mu guards.
 type ticket struct {
-	loopPool *loopPool
-	number   uint64
-	drawnAt  int64
-	timer    timer.Timer
-	released bool
-	finished bool
-	refusal  []byte // error of a server that has refused one of the topics
+	loopPool   *loopPool
+	number     uint64
+	drawnAt    int64
+	finishedAt int64
+	timer      timer.Timer
+	released   bool
+	finished   bool
+	refusal    []byte // error of a server that has refused one of the topics
 }
 
 // gatePass is what a session knows of its pool's subscribeGate. Positions count the bytes of session.received.
@@ -130,7 +131,7 @@ func (t *ticket) finish() {
 	if t == nil || t.finished {
 		return
 	}
-	t.finished = true
+	t.finished, t.finishedAt = true, t.loopPool.loop.now()
 	t.release()
 	t.loopPool.pool.gate.unfinished.Add(-1)
 }

@@ -5,6 +5,7 @@ package lab
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -204,6 +205,55 @@ func TestMasterThatReturnsBrieflyLeavesNoHiddenGap(t *testing.T) {
 		p.wantNext(subscriber, "closed")
 		p.dial("SPUBLISH {b} on")
 		p.wantNext(otherShard, "smessage {b} on")
+	})
+}
+
+// The proxy's first subscription is slow to reach a master, which is also late with the cluster's messages. It sends copies of messages
+// that the subscriber has had, and of earlier ones.
+func TestFirstSubscriberGetsMessagesOnceAndInOrder(t *testing.T) {
+	Run(t, func(l *Lab) {
+		p := l.deployProxied("cluster --async, app-proxy", ms)
+		master, late := p.masterOf("{a}"), p.masterOf("{b}")
+		late.Host.SetLink(l.App.Machine, network.Link{Latency: 60 * ms})
+		late.Host.SetLink(master.Host.Machine, network.Link{Latency: 400 * ms})
+		var stop atomic.Bool
+		defer stop.Store(true)
+		go func() {
+			for n := 0; !stop.Load(); n++ {
+				_, _ = master.Call("PUBLISH", "news", fmt.Sprint(n)) // a gap shows below
+				time.Sleep(20 * ms)
+			}
+		}()
+		time.Sleep(time.Second)
+
+		subscriber := p.dial("SUBSCRIBE news")
+		first, err := subscriber.Read()
+		p.Must(err)
+		from, err := strconv.Atoi(string(first.Elems[2].Str))
+		p.Must(err)
+		for n := from + 1; n < from+100; n++ {
+			p.wantNext(subscriber, fmt.Sprint("message news ", n))
+		}
+	})
+}
+
+// Sentinels name the former master for a moment longer, and disconnect its subscribers. A publisher that they send there must get an error.
+func TestFormerMasterRefusesMessagesOfLateClients(t *testing.T) {
+	runEach(t, []string{"sentinel --sync, app-proxy", "sentinel --async, app-proxy"}, func(l *Lab, route string) {
+		old := l.deployProxied(route, ms).masterOf("k")
+		old.Host.Services(Sentinel)[0].Must("SENTINEL", "FAILOVER", Name)
+		l.until("the master has changed", func() bool { return !old.IsMaster() })
+		publish := func() error {
+			c, err := l.AppDialer().Dial(l.T.Context(), old.String())
+			l.Must(err)
+			defer c.Close()
+			_, err = c.Call("PUBLISH", "news", "late")
+			return err
+		}
+		if err := publish(); err == nil || !strings.Contains(err.Error(), "READONLY") {
+			l.Errorf("the former master replies %v to a new client's PUBLISH", err)
+		}
+		l.until("it takes messages as any replica does", func() bool { return publish() == nil })
 	})
 }
 
