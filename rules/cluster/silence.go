@@ -75,9 +75,18 @@ func (m *Machine) deliveryChecked(e DeliveryChecked) {
 }
 
 func (m *Machine) probed(e Probed) {
-	if n := m.nodes[e.Node]; n != nil {
-		n.crash.Probed(e.Result)
-		m.reviewSilence(n)
+	n := m.nodes[e.Node]
+	if n == nil {
+		return
+	}
+
+	// If the probe has overtaken a dial, that has lost its SYN. The lease may not last until TCP repeats it.
+	overtaken := e.Result == crash.Accepted && n.crash.IsProbing() && n.out != nil && !n.out.open
+	n.crash.Probed(e.Result)
+	m.reviewSilence(n)
+	if overtaken {
+		m.hangUp(n.out)
+		m.connect(n)
 	}
 }
 

@@ -118,7 +118,7 @@ func (t *trial) checkPauses(w *writer) {
 	}
 
 	// A client that has stayed with the lost host may wait longer after its return, until the former master sends it away.
-	limit = t.deployment.pauses[crashed]
+	limit = t.deployment.pauses[crashed] + pollInterval // a client may ask the lost host for the master
 	if t.fault.is(losesHost) && t.deployment.isSynchronous() && longestInFault > limit {
 		t.Errorf("check 2: %s could not write for %v after the host was lost; the limit is %v", w.name, longestInFault.Round(ms), limit)
 	}
