@@ -46,6 +46,11 @@ func synchronous(r *run) {
 		return r.rate(sets, gets)
 	})
 	r.compareRate("SET", sides, setRequest, 1, usualKeys)
+	r.compare("SET, 8 clients", bursts, sides, func(s *side) metrics {
+		l := r.burst(s.srv, setRequest, 1, usualKeys)
+		l.Conns = 8
+		return r.rate(l)
+	})
 	r.compare("SET, one client", bursts, sides, func(s *side) metrics { return r.medianOfOneClient(s.srv, setRequest) })
 	r.compareWithWait(r.startGroups(r.withSyncReplicas(r.peer("Redis"), r.peer("Valkey"))), r.dial)
 }
