@@ -171,6 +171,7 @@ func (c *channels) stopCarrying(e *backend.Subscriber) {
 			return
 		}
 	}
+	c.copies.deliverLate(e, never) // the cluster bus may have lost the server's last messages
 	st.carries, st.gapless, st.copies = false, false, copyLog{}
 	c.review(e)
 }

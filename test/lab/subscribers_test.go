@@ -27,9 +27,9 @@ type proxied struct {
 }
 
 // deployProxied starts one of proxyRoutes, with a latency between all hosts.
-func (l *Lab) deployProxied(route string, latency time.Duration) *proxied {
+func (l *Lab) deployProxied(route string, latency time.Duration, directives ...string) *proxied {
 	args, way, _ := strings.Cut(route, ", ")
-	l.Deploy(args+" --no-tls", "notify-keyspace-events Eg$x", "cluster-spread-delay 0", "cluster-spread-first-delay 0")
+	l.Deploy(args+" --no-tls", append(directives, "notify-keyspace-events Eg$x", "cluster-spread-delay 0", "cluster-spread-first-delay 0")...)
 	p := &proxied{l, client.Address(l.Hosts[0].Name, ProxyPort)}
 	if way == "app-proxy" {
 		l.StartAppProxy()
@@ -234,6 +234,26 @@ func TestFirstSubscriberGetsMessagesOnceAndInOrder(t *testing.T) {
 		for n := from + 1; n < from+100; n++ {
 			p.wantNext(subscriber, fmt.Sprint("message news ", n))
 		}
+	})
+}
+
+// The cluster bus has lost a master's last message, which reaches the proxy together with the news of that master's demotion.
+func TestLastMessageOfAFormerMasterIsDelivered(t *testing.T) {
+	Run(t, func(l *Lab) {
+		p := l.deployProxied("cluster --async, app-proxy", ms, "enable-debug-command yes")
+		old, other := p.masterOf("{a}"), p.masterOf("{b}")
+		successor := filter(l.Services(Server), func(s *Service) bool { return s != old && s.leader() == old })[0]
+		subscriber := p.dial("SUBSCRIBE news")
+		old.Host.SetLink(l.App.Machine, network.Link{Latency: 1200 * ms})
+		other.Must("PUBLISH", "news", "first")
+		p.wantNext(subscriber, "message news first")
+		time.Sleep(3 * time.Second)
+
+		const publishPacket = "4"
+		each(l.Services(Server), func(s *Service) { s.Must("DEBUG", "DROP-CLUSTER-PACKET-FILTER", publishPacket) })
+		old.Must("PUBLISH", "news", "last")
+		successor.Must("CLUSTER", "FAILOVER", "TAKEOVER")
+		p.wantNext(subscriber, "message news last")
 	})
 }
 
