@@ -21,19 +21,18 @@ var troubleTime = flag.Duration("trouble", 15*time.Second, "for how long each ba
 
 // trouble is a bad network. round lets some of it pass.
 type trouble struct {
-	name       string
-	round      func(t *trial)
-	endsLeases bool // with TCP's backoff, the masters of a cluster may hear no majority for the whole node timeout
+	name  string
+	round func(t *trial)
 }
 
 var troubles = []trouble{
-	{"packet loss", onLinks(network.Link{LossPercent: 5}), false},
-	{"long round trips", onLinks(network.Link{Latency: 70 * ms, Jitter: 60 * ms}), false},
-	{"interruptions", repeatedly(silence, 300*ms), false},
-	{"a cut link", repeatedly(cutAnyLink, 1200*ms, 5*time.Second), false},
-	{"a watcher cut off", repeatedly(cutOffWatcher, 700*ms, 1200*ms, 5*time.Second), false},
-	{"all links cut", repeatedly(cutAllLinks, 1200*ms), true},
-	{"links that return one by one", repeatedly(restoreVictimLast, 900*ms), true},
+	{"packet loss", onLinks(network.Link{LossPercent: 5})},
+	{"long round trips", onLinks(network.Link{Latency: 70 * ms, Jitter: 60 * ms})},
+	{"interruptions", repeatedly(silence, 300*ms)},
+	{"a cut link", repeatedly(cutAnyLink, 1200*ms, 5*time.Second)},
+	{"a watcher cut off", repeatedly(cutOffWatcher, 700*ms, 1200*ms, 5*time.Second)},
+	{"all links cut", repeatedly(cutAllLinks, 1200*ms)},
+	{"links that return one by one", repeatedly(restoreVictimLast, 900*ms)},
 }
 
 func onLinks(link network.Link) func(*trial) {
@@ -121,8 +120,7 @@ func (t *trial) endure(bad trouble) {
 	background.Wait()
 
 	downs := clusterDowns() - downsBefore
-	t.T.Logf("%d times a node has found the cluster down", downs)
-	if len(t.failovers) > 0 || downs > 0 && !bad.endsLeases {
+	if len(t.failovers) > 0 || downs > 0 {
 		t.Errorf("%s: %d failovers, and %d times a node has found the cluster down", bad.name, len(t.failovers), downs)
 	}
 }
