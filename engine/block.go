@@ -40,6 +40,7 @@ func (wq *waiterQueue) wait(s *command.Session) {
 	b := &command.Waiter{Sess: s, Copy: copyForOthers(s), Spec: c.Spec, UntilMs: until, AgainMs: again}
 	b.Owner = b
 	b.Copy.Ran = 0
+	b.Copy.Unfinished = nil // it may lie in an earlier Waiter, which this one must not keep alive
 	b.Gone = c.Spec.WaitsGone
 	b.Args, _ = command.CopyArgs(args)
 	b.Keys = wq.w.finder.append(b.TwoKeys[:0], b.Spec, b.Args)
