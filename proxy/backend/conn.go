@@ -412,6 +412,8 @@ func (k *Conn) Refuses(reply []byte) bool {
 		k.doomed, k.replaced = true, isFromFormerMaster(reply)
 	} else if why == Unable && k.needsMaster() && bytes.HasPrefix(wire.ErrorText(reply), []byte("READONLY ")) {
 		k.doomed, k.replaced = true, true // a Sentinel is about to close the connection, whatever request is on its way
+	} else if why == Unable && bytes.HasPrefix(wire.ErrorText(reply), []byte(unblockedByDemotion)) {
+		k.doomed = true
 	}
 	if o.Eject && CannotWork(reply) {
 		k.refused = true

@@ -44,8 +44,11 @@ var refusals = []struct {
 	{"LOADING Redis is loading", Unable, false},
 	{"LOADING Valkey is loading", Unable, false},
 	{"MASTERDOWN Link with MASTER is down", Unable, false},
-	{"UNBLOCKED force unblock from blocking operation, instance state changed", Unable, false},
+	{unblockedByDemotion, Unable, false},
 }
+
+// unblockedByDemotion ends a blocking command at a master that becomes a replica. The server then closes the connection.
+const unblockedByDemotion = "UNBLOCKED force unblock from blocking operation, instance state changed"
 
 // With min-sync-replicas a server withholds the replies that it cannot commit. It sends one of these errors in place of each, whatever
 // the request was, and closes the connection. The first two say that none of the requests has changed data.
