@@ -323,8 +323,11 @@ func (j *job) awaitConfirmation(topics []topic, names [][]byte, by *ticket) (ref
 		tried, all := b.layout, c.subscribersFor(topics[0].kind, names)
 		someSlow := slices.ContainsFunc(all, isSlow)
 		// A shard channel is also awaited at the other masters, unless they are slow: its slot may be about to arrive there.
-		prompt := slices.DeleteFunc(c.subscribersFor(channelTopic, nil), func(e *backend.Subscriber) bool { return isSlow(e) || !lacks(e) })
-		if len(prompt) > 0 {
+		// The channel's own masters are asked even if they have confirmed: catchUp gives up on a silent server only if another answers.
+		prompt := slices.DeleteFunc(c.subscribersFor(channelTopic, nil), func(e *backend.Subscriber) bool {
+			return isSlow(e) || !lacks(e) && !slices.Contains(all, e)
+		})
+		if slices.ContainsFunc(prompt, lacks) {
 			j.catchUp(prompt)
 		}
 		if someSlow && slices.ContainsFunc(all, lacks) {
