@@ -112,6 +112,10 @@ func workThroughFailover(t *testing.T, apps []*queueApp, master, replica *peer.S
 		t.Fatal(err)
 	}
 	promote()
+	// The proxy has disconnected Celery's subscriber, so Celery drops its BRPOP too, with any job that arrives in that moment.
+	for _, a := range apps {
+		wait.For(t, "Celery has connected again", func() bool { return a.library != "Celery" || strings.Count(a.log.Text(), "connected\n") >= 2 })
+	}
 	work(t, apps, "three", "four")
 }
 
@@ -153,9 +157,5 @@ func TestJobQueuesSurviveAFailoverBySentinels(t *testing.T) {
 	workThroughFailover(t, apps, master.Server, replica.Server, func() {
 		sentinel.Ask("SENTINEL", "SET", sentineltest.Name(0), "down-after-milliseconds", "500")
 		r.AwaitSwitch(0, master)
-		// The proxy has disconnected Celery's subscriber, so Celery drops its BRPOP too, with any job that arrives in that moment.
-		for _, a := range apps {
-			wait.For(t, "Celery has connected again", func() bool { return a.library != "Celery" || strings.Count(a.log.Text(), "connected\n") >= 2 })
-		}
 	})
 }
