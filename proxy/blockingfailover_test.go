@@ -18,7 +18,7 @@ import (
 )
 
 // scriptedServer answers each request that is no handshake and no probe with what answer returns, and closes the connection behind a reply
-// that is not whole. The reply "crash" also closes the next connection at once.
+// that is not whole. The reply "crash" also fails the next handshake of a private connection, by which the proxy sees whether the server is up.
 func scriptedServer(t *testing.T, answer func(request string) string) place.Options {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -33,6 +33,10 @@ func scriptedServer(t *testing.T, answer func(request string) string) place.Opti
 			if err != nil {
 				return
 			}
+			if textsOf(v) == "CLIENT ID" && crashed.Load() {
+				crashed.Store(false)
+				return
+			}
 			reply = ":1\r\n"
 			if textsOf(v) != "CLIENT ID" && textsOf(v) != "PING" {
 				reply = answer(textsOf(v))
@@ -45,10 +49,6 @@ func scriptedServer(t *testing.T, answer func(request string) string) place.Opti
 	}
 	go func() {
 		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
-			if crashed.Swap(false) {
-				c.Close()
-				continue
-			}
 			go serve(c)
 		}
 	}()
