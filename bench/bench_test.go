@@ -83,16 +83,39 @@ func TestBrokenSectionIsCleanedUp(t *testing.T) {
 	}
 }
 
+func read(t *testing.T, file string) string {
+	content, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
+
+func TestReadmesShowThePagesFigures(t *testing.T) {
+	page := read(t, "../"+published)
+	if chart, err := drawChart(page); chart != read(t, "../docs/benchmarks.svg") {
+		t.Errorf("the chart is not that of the page (%v)", err)
+	}
+	for _, name := range readmes {
+		readme := read(t, "../"+name)
+		if want, err := withFailures(readme, page); want != readme {
+			t.Errorf("the table of failures in %s is not that of the page (%v)", name, err)
+		}
+	}
+}
+
+func TestPauseRangeKeepsTheDecimal(t *testing.T) {
+	const measured = "| a | Sentinel | 0.6 / 0.9 s | 6.8 s, 3 lost | 7.0 s |\n| a | Cluster | 0.6 / 0.6 s | 0.6 s | > 15 s |\n| b | Cluster | 9.0 s | 9.0 s | 0.1 s |\n"
+	for column, want := range []string{"0.6", "0.6–6.8", "7.0–> 15"} {
+		if got, err := pauseRange(measured, []string{"a"}, column); got != want {
+			t.Errorf("got %q, %v, want %q", got, err, want)
+		}
+	}
+}
+
 // Every section has its place on the real page, the prose stays, and the chart shows what the tables say.
 func TestPublish(t *testing.T) {
-	read := func(file string) string {
-		content, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(content)
-	}
-	original, base := read("../docs/benchmarks.md"), filepath.Join(t.TempDir(), "page")
+	original, base := read(t, "../docs/benchmarks.md"), filepath.Join(t.TempDir(), "page")
 	if err := os.WriteFile(base+".md", []byte(original), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -108,10 +131,13 @@ func TestPublish(t *testing.T) {
 		}
 	}
 	blocks := regexp.MustCompile(`(?s)<!-- bench:.*?<!-- /bench -->`)
-	if prose := blocks.Split(original, -1); len(prose) != len(sections)+2 || !slices.Equal(prose, blocks.Split(read(base+".md"), -1)) {
+	if prose := blocks.Split(original, -1); len(prose) != len(sections)+1 || !slices.Equal(prose, blocks.Split(read(t, base+".md"), -1)) {
 		t.Error("the prose has changed, or the page has a table that no section writes")
 	}
-	chart := read(base + ".svg")
+	if strings.Count(read(t, base+".md"), "\na machine\n") != len(sections) {
+		t.Error("not each table names its machine")
+	}
+	chart := read(t, base+".svg")
 	if err := xml.Unmarshal([]byte(chart), new(struct{})); err != nil {
 		t.Error(err)
 	}

@@ -19,6 +19,8 @@ var panels = []struct {
 	rows           []headline
 }{
 	{"Throughput: higher is better", true, []headline{
+		{"Default deployment: GET", "production-sync", "GET, with asynchronous peers"},
+		{"Default deployment: synchronous SET", "production-sync", "SET, with asynchronous peers"},
 		{"GET", "throughput", "GET by redis-benchmark"},
 		{"SET", "throughput", "SET by redis-benchmark"},
 		{"GET, pipelined", "pipelines", "GET by redis-benchmark, P=16"},
@@ -33,12 +35,13 @@ var panels = []struct {
 		{"Memory per small string", "memory", smallStrings},
 		{"Memory per list element", "memory", listElements},
 		{"Memory per session, compression on", "compression-memory", "sessions"},
+		{"Memory under a steady load", "steady", "mixed load: RSS"},
 		{"GET latency of one client", "latency", "GET, one client: p50"},
 		{"Restart from a snapshot", "restart", "500 000 strings: start from an RDB file"},
 		{"Restart when full, compression on", "compression", "all keys: start from the RDB file"},
 		{"BGSAVE under load, no rdbcompression", "bgsave", savedStrings + ": duration"},
-		{"Failover after a crash, with --async", "failover", crashRow},
-		{"Failover after a crash, with --sync", "failover", syncCrashRow},
+		{"Failover after a crash", failoverName, crashRow},
+		{"Failover after a crash, with --async", failoverName, asyncCrashRow},
 	}},
 }
 

@@ -20,8 +20,10 @@ const (
 	faultRounds  = 5
 	trialsPerCPU = 4 // they mostly wait
 
-	crashRow     = "Sentinel with `--async`, `kill -9`"
-	syncCrashRow = "Sentinel with `--sync`, `kill -9`"
+	failoverName = "failover"
+
+	crashRow      = "Sentinel, `kill -9`"
+	asyncCrashRow = "Sentinel with `--async`, `kill -9`"
 )
 
 // cell is the trials of one fault in one kind of deployment.
@@ -45,7 +47,7 @@ func failovers(r *run) {
 		}
 		for _, kind := range []string{sentinelKind, clusterKind} {
 			var line []*cell
-			for column, p := range []launch.Program{r.kvorum("kvorum --sync"), r.kvorum("kvorum --async"), r.peer("Redis"), r.peer("Valkey")} {
+			for column, p := range []launch.Program{r.kvorum("kvorum"), r.kvorum("kvorum --async"), r.peer("Redis"), r.peer("Valkey")} {
 				line = append(line, &cell{trial: trial{Program: p, Kind: kind, Sync: column == 0, Fault: i}})
 			}
 			all, lines = append(all, line...), append(lines, append(line, etcd))
@@ -67,8 +69,8 @@ func failovers(r *run) {
 			table += " " + c.text() + " |"
 		}
 		if line[0].isHeadline() {
-			r.recordPauses(crashRow, line[1], line[2], line[3])
-			r.recordPauses(syncCrashRow, line[0], line[2], line[3])
+			r.recordPauses(crashRow, line[0], line[2], line[3])
+			r.recordPauses(asyncCrashRow, line[1], line[2], line[3])
 		}
 	}
 	r.rows = append(r.rows, row{appendix: table})
@@ -107,11 +109,7 @@ func (c *cell) text() string {
 	var routes []string
 	for route := range c.outcomes[0].Pauses {
 		seconds := summarize(len(c.outcomes), func(i int) float64 { return c.outcomes[i].Pauses[route] }).median
-		if seconds >= pauseLimit.Seconds() {
-			routes = append(routes, fmt.Sprint("> ", pauseLimit.Seconds()))
-		} else {
-			routes = append(routes, fmt.Sprintf("%.1f", seconds))
-		}
+		routes = append(routes, pauseText(seconds))
 	}
 	text, lost := strings.Join(routes, " / ")+" s", 0
 	for _, o := range c.outcomes {
@@ -121,6 +119,13 @@ func (c *cell) text() string {
 		text += fmt.Sprintf(", %d lost", lost)
 	}
 	return text
+}
+
+func pauseText(seconds float64) string {
+	if seconds >= pauseLimit.Seconds() {
+		return fmt.Sprint("> ", pauseLimit.Seconds())
+	}
+	return fmt.Sprintf("%.1f", seconds)
 }
 
 // recordPauses adds a row with the ratio of the first cell to the best of the others.

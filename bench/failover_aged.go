@@ -52,7 +52,7 @@ type crashOutcome struct {
 func agedFailovers(kind string) func(*run) {
 	return func(r *run) {
 		r.require(os.Geteuid() == 0, "the namespaces need root")
-		t := trial{Program: r.kvorum("kvorum --sync"), Kind: kind, Sync: true, AgedBytes: r.size(agedBytes)}
+		t := trial{Program: r.kvorum("kvorum"), Kind: kind, Sync: true, AgedBytes: r.size(agedBytes)}
 		var crashes, reboots series
 		for range max(r.rounds, 1) {
 			var o agedOutcome

@@ -6,8 +6,9 @@
 //	make bench BENCHFLAGS='-run ^tls$ -earlier OLD_BINARY -page='
 //
 // A section (sections.go) is one table. Its function starts servers and calls compare (compare.go), which measures them in turn and
-// makes a row of each metric. The table replaces the text between its markers as soon as it is complete (page.go), and the chart is
-// drawn from the page (chart.go). A section that fails or times out keeps its old table, and the others still run.
+// makes a row of each metric. The table replaces the text between its markers as soon as it is complete (page.go), and the chart
+// (chart.go) and the READMEs' table of failures (readme.go) are made from the page. A section that fails or times out keeps its old
+// table, and the others still run.
 //
 // Packages load and steady send requests, package launch starts servers, and package proc reads what they use.
 package main
@@ -33,6 +34,8 @@ import (
 	"kvorum/bench/proc"
 )
 
+const published = "docs/benchmarks.md"
+
 // options are the flags.
 type options struct {
 	ours, earlier string
@@ -45,7 +48,6 @@ type options struct {
 	rounds        int
 	timeout       time.Duration
 	quick, list   bool
-	tablesOnly    bool
 	sections      []section
 	rowFilter     *regexp.Regexp
 }
@@ -66,7 +68,6 @@ func main() {
 }
 
 func parseFlags(args []string) (*options, error) {
-	const published = "docs/benchmarks.md"
 	cache, _ := os.UserCacheDir() // without one, the peers are reported as missing
 	o, flags := &options{}, flag.NewFlagSet("bench", flag.ExitOnError)
 	flags.StringVar(&o.ours, "ours", "bin/kvorum", "the `binary` to measure")
@@ -80,7 +81,6 @@ func parseFlags(args []string) (*options, error) {
 	flags.IntVar(&o.rounds, "rounds", 0, "rounds of each repeated measurement (0: its own number)")
 	flags.DurationVar(&o.timeout, "timeout", 0, "time limit of each section (0: a multiple of its usual duration)")
 	flags.BoolVar(&o.quick, "quick", false, "try the tool with tiny sizes and one round; never writes "+published)
-	flags.BoolVar(&o.tablesOnly, "tables-only", false, "leave the page's description of the machine and the versions as it is")
 	flags.BoolVar(&o.list, "list", false, "list the sections and exit")
 	only := flags.String("run", "", "`regexp` of the sections to measure")
 	skip := flags.String("skip", "^$", "`regexp` of the sections to leave out")
@@ -130,7 +130,7 @@ func (o *options) execute() error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	machine := launch.Facts(o.ours, o.peer("Redis"), o.peer("Valkey"), launch.Program{Name: "redis-benchmark", Binary: "redis-benchmark"})
+	machine := launch.Facts(o.ours, o.peer("Redis"), o.peer("Valkey"))
 	fmt.Println(machine)
 	var failed []string
 	for _, s := range o.sections {
@@ -164,10 +164,13 @@ func (o *options) update(ctx context.Context, s section, machine string) error {
 	if err != nil || o.page == "" {
 		return err
 	}
-	if o.tablesOnly {
-		machine = ""
+	if err := publish(o.page, s.name, rows, machine); err != nil {
+		return err
 	}
-	return publish(o.page, s.name, rows, machine)
+	if s.name == failoverName && o.page == published {
+		return updateReadmes(o.page)
+	}
+	return nil
 }
 
 // peer returns Redis or Valkey.

@@ -79,26 +79,21 @@ func cutBlock(page, name string) (before, block, after string, err error) {
 	return before + begin, block, end + after, nil
 }
 
-// publish writes the table of a section and the description of the machine, if there is one, into the page, and draws the chart again.
+// publish writes the table of a section into the page, with the versions and the machine below it, and draws the chart again.
 func publish(file, name string, rows []row, machine string) error {
 	content, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	page, table := string(content), tableHead
+	table := tableHead
 	for _, l := range rows {
 		table += "\n" + l.markdown()
 	}
-	for _, block := range []struct{ name, text string }{{name, table}, {"machine", machine}} {
-		if block.text == "" {
-			continue
-		}
-		before, _, after, err := cutBlock(page, block.name)
-		if err != nil {
-			return err
-		}
-		page = before + "\n" + block.text + "\n\n" + after
+	before, _, after, err := cutBlock(string(content), name)
+	if err != nil {
+		return err
 	}
+	page := before + "\n" + table + "\n\n" + machine + "\n\n" + after
 	if err := os.WriteFile(file, []byte(page), 0o644); err != nil {
 		return err
 	}

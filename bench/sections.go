@@ -44,7 +44,7 @@ var sections = []section{
 	{"growth", 110, true, growth},
 	{"stalls", 90, true, stalls},
 	{"bgsave", 105, true, backgroundSaves},
-	{"failover", 540, true, failovers},
+	{failoverName, 540, true, failovers},
 	{"aged-sentinel", agedSeconds, true, agedFailovers(sentinelKind)},
 	{"aged-cluster", agedSeconds, true, agedFailovers(clusterKind)},
 	{"sentinel", 40, true, busySentinel},

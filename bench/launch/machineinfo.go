@@ -4,7 +4,6 @@ package launch
 
 import (
 	"cmp"
-	"debug/buildinfo"
 	"fmt"
 	"os"
 	"os/exec"
@@ -17,13 +16,12 @@ import (
 // Facts describes the machine, and the versions of kvorum and of other programs.
 func Facts(ours string, others ...Program) string {
 	kilobytes, _ := strconv.ParseFloat(strings.TrimSuffix(fileField("/proc/meminfo", "MemTotal"), " kB"), 64) // 0 if unknown
-	text := fmt.Sprintf("Measured on %d CPUs (%s) with %.0f GiB of memory, Linux %s, and transparent huge pages set to `%s`:\nkvorum %s built with %s",
-		runtime.NumCPU(), fileField("/proc/cpuinfo", "model name"), kilobytes/(1<<20), versionNumber.FindString(readLine("/proc/sys/kernel/osrelease")),
-		chosenOption(readLine("/sys/kernel/mm/transparent_hugepage/enabled")), Version(ours), goVersion(ours))
+	text := "kvorum " + versionOf(ours, buildVersion)
 	for _, p := range others {
 		text += ", " + p.Name + " " + Version(p.Binary)
 	}
-	return text + "."
+	return fmt.Sprintf("%s; %d CPUs (%s), %.0f GiB, Linux %s, huge pages `%s`.", text, runtime.NumCPU(), fileField("/proc/cpuinfo", "model name"),
+		kilobytes/(1<<20), versionNumber.FindString(readLine("/proc/sys/kernel/osrelease")), chosenOption(readLine("/sys/kernel/mm/transparent_hugepage/enabled")))
 }
 
 // fileField returns the value of the first "name : value" line of a file.
@@ -58,18 +56,15 @@ func chosenOption(line string) string {
 	return line
 }
 
-func goVersion(binary string) string {
-	info, err := buildinfo.ReadFile(binary)
-	if err != nil {
-		return "no Go toolchain"
-	}
-	return info.GoVersion
-}
-
-var versionNumber = regexp.MustCompile(`\d+(\.\d+)+`)
+var (
+	versionNumber = regexp.MustCompile(`\d+(\.\d+)+`)
+	buildVersion  = regexp.MustCompile(versionNumber.String() + `(\+[\w.+]+)?`)
+)
 
 // Version returns the first version number that a program prints for --version.
-func Version(program string) string {
+func Version(program string) string { return versionOf(program, versionNumber) }
+
+func versionOf(program string, form *regexp.Regexp) string {
 	out, _ := exec.Command(program, "--version").CombinedOutput() // empty if the program is missing
-	return cmp.Or(versionNumber.FindString(string(out)), "of unknown version")
+	return cmp.Or(form.FindString(string(out)), "of unknown version")
 }
