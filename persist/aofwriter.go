@@ -297,6 +297,7 @@ func (w *aofWriter) round() (again time.Duration) {
 	w.roundBegan = w.owner.clock.MonoNs()
 	w.progress.at.Store(w.roundBegan)
 	defer w.progress.at.Store(0)
+	from := w.cursor.Offset()
 	wrote, err := w.writeUpTo(end)
 	if err == nil && !w.syncsAtOnce() {
 		w.release(number)
@@ -317,7 +318,7 @@ func (w *aofWriter) round() (again time.Duration) {
 		w.failing = false
 		w.owner.recovered()
 	}
-	if wrote {
+	if wrote || w.cursor.Offset() != from { // the cursor skips Pub/Sub messages
 		return -1
 	}
 	if w.unsynced && w.owner.fsyncPolicy() == fsyncEverySec {

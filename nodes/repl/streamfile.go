@@ -53,9 +53,12 @@ const (
 	streamLagMax = 64 << 20
 	// heldInMemory is the least number of held bytes that stay in memory.
 	heldInMemory = 1 << 20
-	// heldPollInterval is the time between two polls of the stream while the writer stays behind on
+	// pollInterval is the time between two polls of the stream while the writer stays behind on
 	// purpose.
-	heldPollInterval = 10 * time.Millisecond
+	pollInterval = 10 * time.Millisecond
+	// gatherBytes is how much the writer writes at once. Less waits for one pollInterval, so that a
+	// stream of single commands does not cost a wakeup and a write each.
+	gatherBytes = 64 << 10
 	// diskRest is how long a disk that has failed is not used.
 	diskRest = time.Second
 	// warnEvery is the least time between two lines in the log about such a disk.
@@ -426,7 +429,7 @@ var errDiskSlow = errors.New("the disk is too slow for the replication stream")
 
 // copy writes to disk what the cursor reads. It returns nil when the writer is told to stop.
 func (w *streamWriter) copy() error {
-	failing := error(nil)
+	failing, gathered := error(nil), false
 	// least is the smallest lag since the writer began, or since the disk worked again. This lag
 	// does not count as late, because it is not the fault of the disk.
 	least := w.cursor.Lag()
@@ -447,8 +450,11 @@ func (w *streamWriter) copy() error {
 		case len(b) == 0 && behind == 0:
 			rest = -1
 		case lag <= behind:
-			rest = heldPollInterval
+			rest = pollInterval
+		case lag < gatherBytes && !gathered:
+			rest, gathered = pollInterval, true
 		default:
+			gathered = false
 			if err = w.write(b); err == nil {
 				if failing != nil {
 					failing, least = nil, lag
