@@ -243,6 +243,7 @@ func (c *channels) leave(s *session, t topic) {
 		return
 	}
 	delete(c.listeners, t)
+	delete(c.copies.beganAt, t)
 	c.loopPool.pool.audience.subscriptions.Add(-1)
 	c.syncAll(t)
 }

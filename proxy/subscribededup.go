@@ -20,7 +20,8 @@ import (
 //	other     a                b and c are behind: they are skipped when this connection sends them, also as the primary
 //
 // Now and then only some connections get a message. If its subscription or its connection has just begun, it is forgotten when the other
-// server has answered a PING without having sent it. Otherwise the cluster bus has lost or delayed it, and it is delivered soon.
+// server has answered a PING without having sent it. Otherwise the cluster bus has lost or delayed it, and it is delivered soon. While the
+// primary lacks such messages, the first copy of each is delivered at once, and the primary cannot overtake it when its link returns.
 //
 // Cost: a hash of each message from each connection, and a copy of those that are ahead.
 
@@ -31,6 +32,7 @@ type dedup struct {
 	madeAt   int64
 	seed     maphash.Seed
 	timer    timer.Timer
+	beganAt  map[topic]*backend.Subscriber // for topics with listeners: the connection of the first delivered message
 }
 
 // copyLog is how one subscriber connection differs from what has been delivered.
@@ -45,11 +47,13 @@ type copyLog struct {
 
 const (
 	compareEvery = 100 * time.Millisecond // how often the logs are checked while they have messages
-	behindMax    = 1 << 14                // most messages that are remembered for a server that hangs
+	behindMax    = 1 << 14                // most messages that are remembered for a server that hangs, or lacks a link
+	busDelayMax  = time.Minute            // how late a link of the cluster bus that was cut may bring a message
 )
 
 func (d *dedup) init(c *channels) {
 	d.channels, d.madeAt, d.seed, d.timer.Fn = c, c.loopPool.loop.now(), maphash.MakeSeed(), d.compare
+	d.beganAt = map[topic]*backend.Subscriber{}
 }
 
 // heard is told of each copy of a message. v is borrowed.
@@ -75,8 +79,11 @@ func (d *dedup) heard(e *backend.Subscriber, t topic, v *resp.Value) {
 	m.wire = v.AppendWire(nil)
 	if e == d.primary {
 		d.deliver(e, m)
-	} else {
-		log.ahead.add(m)
+		return
+	}
+	log.ahead.add(m)
+	if !stateOf(d.primary).copies.behind.empty() {
+		d.deliverLate(e, never)
 	}
 }
 
@@ -87,8 +94,11 @@ func (d *dedup) deliver(from *backend.Subscriber, m loggedMessage) {
 		switch log := &stateOf(e).copies; {
 		case e == from || log.untracked || !stateOf(e).carries:
 		case !log.ahead.match(m.hash):
-			log.behind.add(loggedMessage{at: now, hash: m.hash})
+			log.behind.add(loggedMessage{at: now, hash: m.hash, topic: m.topic})
 		}
+	}
+	if d.beganAt[m.topic] == nil && d.channels.listeners[m.topic] != nil {
+		d.beganAt[m.topic] = from
 	}
 	d.channels.deliver(m.topic, m.wire)
 }
@@ -145,9 +155,9 @@ func (d *dedup) promote(e *backend.Subscriber) {
 	}
 }
 
-// compare replaces a primary that hangs, and forgets the messages that a working connection is not going to send.
+// compare replaces a primary that hangs or has ended, and forgets the messages that a working connection is not going to send.
 func (d *dedup) compare() {
-	if next := d.furthestAhead(); next != nil && d.primary.SilentFor(backend.SilenceShort) {
+	if next := d.furthestAhead(); next != nil && (d.primary == nil || d.primary.SilentFor(backend.SilenceShort)) {
 		d.promote(next)
 	}
 
@@ -182,26 +192,46 @@ func (d *dedup) compare() {
 // caughtUp is called when a server has answered a PING that was sent at a time.
 func (d *dedup) caughtUp(e *backend.Subscriber, askedAt int64) {
 	if e.AwakeFor(silenceLong) { // a server that wakes up may answer before it reads the messages of the other nodes
-		stateOf(e).copies.behind.forgetBefore(askedAt - int64(silenceLong))
+		d.forgetBehind(e, askedAt)
 	}
 	if e != d.primary {
 		return
 	}
+	before := askedAt - int64(backend.SilenceShort)
 	for _, other := range d.channels.ByBackend {
-		stateOf(other).copies.ahead.forgetBefore(askedAt - int64(backend.SilenceShort))
+		for d.deliverLate(other, before); stateOf(other).copies.ahead.hasBefore(before); d.deliverLate(other, before) {
+			stateOf(other).copies.ahead.pop()
+		}
+	}
+}
+
+// forgetBehind forgets the delivered messages that a connection is not going to send, although its server was awake at a time.
+func (d *dedup) forgetBehind(e *backend.Subscriber, awakeAt int64) {
+	for behind := &stateOf(e).copies.behind; behind.hasBefore(awakeAt - int64(silenceLong)); behind.pop() {
+		m := &behind.entries[0]
+		mayBeOnBus := m.at >= awakeAt-int64(busDelayMax) && d.channels.wasSubscribed(m.topic, m.at)
+		if mayBeOnBus && len(behind.entries) <= behindMax {
+			return
+		}
 	}
 }
 
 // deliverLate delivers the messages that a connection has sent before a time, and that the primary should have sent too. It stops at
-// one of a subscription that had just begun, which caughtUp forgets.
+// one that may be older than delivered ones, which caughtUp forgets.
 func (d *dedup) deliverLate(e *backend.Subscriber, before int64) {
 	st := stateOf(e)
-	for ahead := &st.copies.ahead; st.gapless && !ahead.empty(); {
-		if m := &ahead.entries[0]; m.at >= before || !d.channels.wasSubscribed(m.topic, m.at-int64(backend.SilenceShort)) {
-			return
-		}
+	for ahead := &st.copies.ahead; st.gapless && ahead.hasBefore(before) && d.isInOrder(e, &ahead.entries[0]); {
 		d.deliver(e, ahead.pop())
 	}
+}
+
+// isInOrder reports whether a connection's message continues what has been delivered. A subscription begins at another message on each
+// connection, so at first only one of them may deliver.
+func (d *dedup) isInOrder(e *backend.Subscriber, m *loggedMessage) bool {
+	if first := d.beganAt[m.topic]; first == nil || first == e {
+		return d.channels.wasSubscribed(m.topic, m.at)
+	}
+	return d.channels.wasSubscribed(m.topic, m.at-int64(backend.SilenceShort))
 }
 
 // messageLog is a queue of messages that one connection has sent and another one is expected to send, perhaps in another order. A
@@ -252,9 +282,12 @@ func (l *messageLog) pop() loggedMessage {
 	return m
 }
 
+// hasBefore reports whether the log has a message that is older than a time.
+func (l *messageLog) hasBefore(at int64) bool { return !l.empty() && l.entries[0].at < at }
+
 // forgetBefore takes the messages out that are older than a time.
 func (l *messageLog) forgetBefore(at int64) {
-	for !l.empty() && l.entries[0].at < at {
+	for l.hasBefore(at) {
 		l.pop()
 	}
 }

@@ -237,6 +237,40 @@ func TestFirstSubscriberGetsMessagesOnceAndInOrder(t *testing.T) {
 	})
 }
 
+// While a link of the cluster bus is cut, two masters lack each other's messages. They get them late after a short cut, and miss some after
+// a long one. Subscribers get each once and in order, also those who subscribe meanwhile.
+func TestCutOfTheBusLosesAndRepeatsNoMessage(t *testing.T) {
+	Run(t, func(l *Lab) {
+		p := l.deployProxied("cluster --async, app-proxy", ms)
+		masters := filter(l.Services(Server), (*Service).IsMaster)
+		subscriber, sent := p.dial("PSUBSCRIBE news*"), 0
+		exchange := func(duration time.Duration) {
+			for end := time.Now().Add(duration); time.Now().Before(end); time.Sleep(100 * ms) {
+				for _, master := range masters {
+					sent++
+					number := fmt.Sprint(sent)
+					newcomer := p.dial("SUBSCRIBE result" + number)
+					master.Must("PUBLISH", "result"+number, "done")
+					master.Must("PUBLISH", "news", number)
+					p.wantNext(newcomer, "message result"+number+" done")
+					p.wantNext(subscriber, "pmessage news* news "+number)
+					newcomer.Close()
+				}
+			}
+		}
+		exchange(300 * ms)
+		for i, h := range l.Hosts {
+			other := l.Hosts[(i+1)%len(l.Hosts)]
+			for _, duration := range []time.Duration{2400 * ms, 4 * time.Second} {
+				h.SetCut(other.Machine, true)
+				exchange(duration)
+				h.SetCut(other.Machine, false)
+				exchange(time.Second)
+			}
+		}
+	})
+}
+
 // The cluster bus has lost a master's last message, which reaches the proxy together with the news of that master's demotion.
 func TestLastMessageOfAFormerMasterIsDelivered(t *testing.T) {
 	Run(t, func(l *Lab) {
