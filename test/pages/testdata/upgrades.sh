@@ -1,4 +1,2 @@
 cp /box/kvorum.deb kvorum_0.1.0_amd64.deb
 #replace dpkg -i => dpkg --no-triggers --log=/dev/null -i
-## Before a rollback to 0.2.0
-#skip it needs several hosts
