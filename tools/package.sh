@@ -28,10 +28,10 @@ documents() {
 		test/suite/skip.txt test/sim/testdata/*.txt "$1" # the manual links to them
 }
 
-# changes prints the changelog that Debian requires. The changes themselves are in the manual.
+# changes prints the changelog that Debian requires. The changes themselves are in CHANGELOG.md.
 changes() {
 	printf 'kvorum (%s) unstable; urgency=medium\n\n' "$version"
-	printf '  * What each version changes, and the steps to upgrade and roll back:\n    /usr/share/doc/kvorum/docs/ops/upgrades.md\n'
+	printf '  * What each version changes, and the steps to upgrade and roll back:\n    /usr/share/doc/kvorum/CHANGELOG.md\n'
 	printf '\n -- %s  %s\n' "$maintainer" "$(date -u -R -d "@$SOURCE_DATE_EPOCH")"
 }
 
