@@ -5,7 +5,6 @@ package apply
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"kvorum/programs/host"
 )
@@ -21,27 +20,16 @@ func (r *run) keepBackups() error {
 	}
 	advice := fmt.Sprintf("To move it for good: kvorum init %s %s --backup-host", r.deployment.Kind, r.Dir)
 	for _, t := range hosts {
-		switch {
-		case t.name == successor:
-		case t.StopsBackup:
-			r.say("The backup keeps running on %s, because %s %s. %s HOST", t.name, successor, reason, advice)
-			t.keepsBackup = true
-			if err := r.examine(t); err != nil {
-				return fmt.Errorf("%s: %w", t.name, err)
-			}
-		case t.stopsBackupRegardless() && r.forceOption(t) == nil:
-			return fmt.Errorf("%s would stop its backup, although %s %s. %s %[1]s\nOr upgrade that host with --package FILE, or add --force %[1]s",
-				t.name, successor, reason, advice)
+		if t.name == successor || !t.StopsBackup {
+			continue
+		}
+		r.say("The backup keeps running on %s, because %s %s. %s HOST", t.name, successor, reason, advice)
+		t.keepsBackup = true
+		if err := r.examine(t); err != nil {
+			return fmt.Errorf("%s: %w", t.name, err)
 		}
 	}
 	return nil
-}
-
-// stopsBackupRegardless reports whether an installation is pending on a host of version 0.4.0, which has no --keep-backup, and stops its
-// backup.
-func (t *target) stopsBackupRegardless() bool {
-	warns := slices.ContainsFunc(t.Warnings, func(line string) bool { return strings.HasPrefix(line, host.BackupStopsWarning) })
-	return warns && !t.StopsBackup && (t.needsFiles() || t.isPending(install))
 }
 
 const emptyStartHarm = "This would create an empty deployment, although the repository may have a backup to restore with kvorum init --lost-site."

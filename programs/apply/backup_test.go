@@ -69,11 +69,6 @@ func TestABackupYieldsOnlyToAHostThatCanRunIt(t *testing.T) {
 			t.Errorf("%s: the options are %q", c.name, have)
 		}
 	}
-
-	s := newBackedUpSite(t) // a has version 0.4.0
-	s.hosts["a"].Files, s.hosts["a"].Warnings = []string{"host.json"}, []string{"Warning: the backup stops here, and d runs it."}
-	wantError(t, s.apply(Options{Yes: true, Skip: []string{"d"}}, ""), "--backup-host a")
-	must(t, s.apply(Options{Yes: true, Skip: []string{"d"}, Force: []string{"a"}}, ""))
 }
 
 func TestSkippingTheBackupsHostDoesNotHideAnEmptyStart(t *testing.T) {

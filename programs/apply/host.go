@@ -37,7 +37,6 @@ var errNoBinary = errors.New("kvorum is not installed there. Add --package FILE"
 type State struct {
 	host.Report
 	Package string   // the version that --package brings; "" if the host has it
-	TooOld  bool     // the version that the host will have is from before kvorum apply, and may ignore parts of the files
 	Pending []Action // what earlier runs have left undone
 }
 

@@ -25,13 +25,13 @@ func plan(listed, leaving []*target) (steps []step) {
 	// An installation waits for the deployment to be in sync, which may need the hosts that do not run yet.
 	for _, t := range sortedBy(listed, func(t *target) int { return -len(t.Start) }) {
 		add(installPackage, t, t.Package != "")
-		add(install, t, !t.TooOld && (t.Package != "" || t.needsFiles() || t.isPending(install)))
+		add(install, t, t.Package != "" || t.needsFiles() || t.isPending(install))
 	}
 	for _, t := range leaving {
 		add(installPackage, t, t.Package != "")
 		add(retire, t, true)
 	}
-	if at := slices.IndexFunc(listed, func(t *target) bool { return t.Unfinished != "" && !t.TooOld }); at >= 0 {
+	if at := slices.IndexFunc(listed, func(t *target) bool { return t.Unfinished != "" }); at >= 0 {
 		add(conclude, listed[at], true)
 	}
 

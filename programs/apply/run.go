@@ -188,13 +188,6 @@ func (r *run) installOptions(t *target) []string {
 
 func (r *run) examine(t *target) (err error) {
 	t.State, err = t.Examine(r.installOptions(t)...)
-	if err != nil && t.TooOld && strings.Contains(err.Error(), "CONFIG FILE ERROR") {
-		return fmt.Errorf("%w\nBefore a rollback, turn off newer defaults with kvorum init --decline: see docs/ops/upgrades.md", err)
-	}
-	if err == nil && t.TooOld && (!t.Installed || len(t.Files) > 0) {
-		err = errors.New("that package is older than kvorum apply, so it serves only for a rollback that changes no files. " +
-			"First repeat this command without --package, or use that version's own kvorum host install")
-	}
 	return err
 }
 

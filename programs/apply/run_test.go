@@ -185,13 +185,3 @@ func TestNoEmptyDeploymentBeginsBesideABackup(t *testing.T) {
 		}
 	}
 }
-
-func TestAnOlderPackageGetsNoFiles(t *testing.T) {
-	s := newSite(t)
-	a := s.hosts["a"]
-	a.Package, a.TooOld, a.Files = "0.3.0", true, []string{"host.json"}
-	wantError(t, s.apply(Options{Yes: true}, ""), "only for a rollback")
-	a.Files = nil
-	must(t, s.apply(Options{Yes: true}, ""))
-	s.wantDone("a package, a restart")
-}

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/programs/host"
 )
 
@@ -177,8 +178,8 @@ func (h *sshHost) unpack(p *packageFile) error {
 
 // program describes a binary on the host.
 type program struct {
-	path, version string
-	examines      bool // it is not from before kvorum apply
+	path    string
+	version nodeinfo.Version
 }
 
 func (h *sshHost) describe(path string) (p program, err error) {
@@ -189,7 +190,7 @@ func (h *sshHost) describe(path string) (p program, err error) {
 	if _, scanErr := fmt.Sscanf(text, "kvorum %s", &p.version); scanErr != nil {
 		return p, fmt.Errorf("%s does not run: %w", path, cmp.Or(err, scanErr))
 	}
-	p.path, p.examines = path, h.do(command(path, "host", "--help")+" | grep -qw examine") == nil
+	p.path = path
 	return p, nil
 }
 
@@ -219,34 +220,30 @@ func (h *sshHost) examine(options []string) (s State, err error) {
 	final := installed
 	if h.next != nil { // which also repairs a broken binary
 		final, err = h.describe(h.unpacked())
-		s.Package = "kvorum " + final.version
+		s.Package = "kvorum " + string(final.version)
 		if installed.version != "" && installed.version != final.version {
-			s.Package += " in place of " + installed.version
+			s.Package += " in place of " + string(installed.version)
 		}
 		options = append([]string{final.path}, options...)
-	}
-	s.TooOld = !final.examines
-	examiner := final
-	if s.TooOld { // a rollback
-		examiner = installed
 	}
 	switch {
 	case err != nil:
 		return s, err
 	case final.path == "":
 		return s, errNoBinary
-	case s.TooOld && len(h.fleet.packages) == 0:
-		return s, fmt.Errorf("its kvorum %s is older than kvorum apply. Upgrade it with --package FILE", final.version)
-	case !examiner.examines:
-		s.Installed = h.do(command("test", "-e", h.path("/etc/kvorum/host.json"))) == nil
-		return s, nil
+	case !final.version.AtLeast(0, 5):
+		return s, fmt.Errorf("kvorum %s is too old for this kvorum apply, also for a rollback. Give a newer --package FILE.\n%s", final.version, host.UpgradeAdvice)
 	}
 
-	report, err := h.slowOutput(h.kvorum(examiner.path, append([]string{"host", "examine", h.source}, options...)), host.TrialTimeout)
+	report, err := h.slowOutput(h.kvorum(final.path, append([]string{"host", "examine", h.source}, options...)), host.TrialTimeout)
 	if err != nil { // the operator knows only the original of the directory
 		return s, errors.New(strings.NewReplacer("kvorum host: ", "", h.source, filepath.Join(h.fleet.Dir, h.name)).Replace(err.Error()))
 	}
 	err = json.Unmarshal([]byte(report[strings.LastIndexByte(report, '\n')+1:]), &s.Report)
+	skipsARelease := installed.path != "" && !installed.version.AtLeast(0, 5) && final.version.AtLeast(0, 6)
+	if err == nil && s.Installed && skipsARelease {
+		err = fmt.Errorf("it has kvorum %s.\n%s", installed.version, host.UpgradeAdvice)
+	}
 	return s, err
 }
 

@@ -60,7 +60,6 @@ func (r *remote) offer(version string, isDebian bool) {
 	must(r.T, os.WriteFile(dir+"/usr/bin/kvorum", []byte(`#!/bin/sh
 		case "$1 $2" in
 		"--version ") echo kvorum `+version+` ;;
-		"host --help") echo examine ;;
 		"host examine") [ -s "$3/host.json" ] && echo '{"installed":true,"masters":2}' ;;
 		*) echo "`+version+` runs $*" ;;
 		esac`), 0o755))
@@ -109,7 +108,7 @@ func TestPackagesAreInstalledAndReplaced(t *testing.T) {
 			for _, c := range []struct{ version, want string }{{"1", "kvorum 1"}, {"1", ""}, {"2", "kvorum 2 in place of 1"}} {
 				r.offer(c.version, isDebian)
 				h, s := r.examined()
-				if s.Package != c.want || s.Masters != 2 || s.TooOld || len(s.Refusals) > 0 {
+				if s.Package != c.want || s.Masters != 2 || len(s.Refusals) > 0 {
 					t.Fatalf("want the package %q: %+v", c.want, s)
 				}
 				if s.Package != "" {
@@ -135,6 +134,27 @@ func TestPackagesAreInstalledAndReplaced(t *testing.T) {
 			wantError(t, err, "it needs a --package")
 		})
 	}
+}
+
+func TestAnOldReleaseIsUpgradedOnlyToTheOldestCompatibleOne(t *testing.T) {
+	r := newRemote(t)
+	must(t, os.WriteFile(r.root+tarballBinary, []byte("#!/bin/sh\necho kvorum 0.4.0+git9.abc"), 0o755))
+	refused := func(reason string) {
+		_, err := r.open().Examine()
+		wantError(t, err, reason)
+		wantError(t, err, host.UpgradeAdvice)
+	}
+	refused("kvorum 0.4.0+git9.abc is too old")
+	r.offer("0.6.0", false)
+	refused("it has kvorum 0.4.0")
+
+	for _, version := range []string{"0.5.0", "0.6.0", "0.5.0"} {
+		r.offer(version, false)
+		h, _ := r.examined()
+		must(t, h.InstallPackage())
+	}
+	r.offer("0.4.0", false)
+	refused("kvorum 0.4.0 is too old")
 }
 
 func TestRecordsOutliveARunAndItsLockDoesNot(t *testing.T) {
@@ -188,7 +208,7 @@ func TestMissingProgramsAreNamed(t *testing.T) {
 	r := newRemote(t)
 	r.offer("1", false)
 	h, _ := r.examined()
-	for _, name := range []string{"timeout", "head", "grep", "rm", "rmdir", "touch", "cp", "install", "mv"} {
+	for _, name := range []string{"timeout", "head", "rm", "rmdir", "touch", "cp", "install", "mv"} {
 		path, err := exec.LookPath(name)
 		must(t, err)
 		must(t, os.Symlink(path, filepath.Join(r.bin, name)))

@@ -43,7 +43,7 @@ func (r *run) take(a Action, t *target) error {
 	switch a {
 	case installPackage:
 		isListed := slices.Contains(r.listed, t)
-		if err := t.Record(install, isListed && !t.TooOld); err != nil {
+		if err := t.Record(install, isListed); err != nil {
 			return err
 		}
 		if err := t.Record(restart, isListed && t.Installed); err != nil {

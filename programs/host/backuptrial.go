@@ -70,12 +70,9 @@ func (s *session) reportYielding(r *Report) {
 	if exists(s.path(backupDropIn)) { // so there is a step also after an earlier --keep-backup
 		r.Files = append(r.Files, s.path(backupDropIn))
 	}
-	s.say("%s, and %s runs it. A local repository and your edits of %s do not move.", BackupStopsWarning, s.Backup.Host, s.etc(backupFile))
+	s.say("Warning: the backup stops here, and %s runs it. A local repository and your edits of %s do not move.", s.Backup.Host, s.etc(backupFile))
 	s.say("To keep it here, give kvorum init the option --backup-host %s.", s.Host)
 }
-
-// BackupStopsWarning begins a line of Report.Warnings. Version 0.4.0 has only that in the place of Report.StopsBackup.
-const BackupStopsWarning = "Warning: the backup stops here"
 
 // nextBackupVariables returns the variables that the service has after an installation, which keeps edits of the installed file.
 func (s *session) nextBackupVariables(source directory) (backupprogram.Environment, error) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"kvorum/admin/plan"
+	"kvorum/base/nodeinfo"
 	"kvorum/config"
 )
 
@@ -51,6 +52,10 @@ type Report struct {
 
 // FormDeployment is the Report.Unfinished of a host that finds no deployment to join.
 const FormDeployment = "form the deployment"
+
+// UpgradeAdvice ends the refusal of a release whose servers cannot run beside those of this one.
+const UpgradeAdvice = "From a release before 0.5.0, first upgrade with the --package of 0.5.0. Or stop all servers: install the new package " +
+	"on all hosts yourself, shut them all down, boot them together, and repeat kvorum apply"
 
 // examine is kvorum host examine. program is the binary that is about to be installed, or "".
 func (s *session) examine(source directory, program string) error {
@@ -97,7 +102,9 @@ func (s *session) report(source directory, program string) (*Report, error) {
 		return nil, err
 	}
 	r.Flaws = s.installedBackupFlaws()
-	s.reportMembers(r, &before.deployment)
+	if err := s.reportMembers(r, &before.deployment); err != nil {
+		return nil, err
+	}
 	s.reportDisks(r)
 	if !r.Installed {
 		r.HasData = s.hasRun(s.own()[0])
@@ -108,7 +115,7 @@ func (s *session) report(source directory, program string) (*Report, error) {
 }
 
 // reportMembers compares the running deployment with the new manifest. before is the installed one, if any.
-func (s *session) reportMembers(r *Report, before *deployment) {
+func (s *session) reportMembers(r *Report, before *deployment) error {
 	leavers := s.leavers()
 	asynchronous, _ := s.syncProgress()
 	_, silent := s.silentHost()
@@ -127,6 +134,11 @@ func (s *session) reportMembers(r *Report, before *deployment) {
 	}
 
 	answers := s.survey(slices.Concat(s.all(dataServer), s.removed().all(dataServer), s.removed().all(sentinel)))
+	for _, a := range answers {
+		if a.Product == nodeinfo.Kvorum && !a.Version.AtLeast(0, 5) {
+			return fmt.Errorf("%s runs kvorum %s.\n%s", a.address(), a.Version, UpgradeAdvice)
+		}
+	}
 	s.reportClocks(r, answers)
 	s.reportNewShards(r, answers)
 	mayHaveData := func(a answer) bool { return a.host == s.Host && (a.err != nil || !isEmpty(a.Status)) }
@@ -145,6 +157,7 @@ func (s *session) reportMembers(r *Report, before *deployment) {
 	for _, leaver := range leavers {
 		r.Leaving = appendNew(r.Leaving, leaver.host)
 	}
+	return nil
 }
 
 // reportNewShards finds a master that kvorum cluster rebalance --use-empty-masters would give slots before it has its replicas.

@@ -14,6 +14,7 @@ import (
 	"kvorum/internal/need"
 	"kvorum/programs/apply"
 	"kvorum/programs/host"
+	"kvorum/server"
 )
 
 // converge applies the directory, and checks that a second run has nothing to do. It returns the output of the first.
@@ -56,6 +57,26 @@ func TestApplyTakesADeploymentThroughItsLife(t *testing.T) {
 		PowerOff(dead)
 		l.change(dead, "--hosts e.test")
 		l.converge(dead)
+		l.wantChanged(data)
+	})
+}
+
+// The hosts have the new package, and still run the servers of an old one.
+func TestApplyWaitsForAStopOfAllOldServers(t *testing.T) {
+	need.Long(t)
+	runEach(t, []string{"cluster --async", "sentinel --sync"}, func(l *Lab, kind string) {
+		data := l.deployForChanges(kind + " --no-tls")
+		current := server.Version
+		l.T.Cleanup(func() { server.Version = current })
+		server.Version = "0.4.0"
+		l.change(nil, "--maxmemory 1gb")
+		_, err := l.Apply()
+		l.Must(mismatch(fmt.Sprint(err), "runs kvorum 0.4.0.\n"+host.UpgradeAdvice))
+
+		each(l.Hosts, (*Host).Shutdown)
+		server.Version = current
+		each(l.Hosts, (*Host).Boot)
+		l.converge()
 		l.wantChanged(data)
 	})
 }
