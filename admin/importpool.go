@@ -350,11 +350,6 @@ func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err err
 			s.warn("    %s has been silent for %s\n", name, r.Age)
 		} else {
 			s.printf("    %s has counted commands for %s\n", name, time.Duration(r.Seconds)*time.Second)
-			if len(r.Addresses) == 0 {
-				s.warn("        It is of an older version, which follows any pool of this name. Make sure that it serves these servers.\n")
-			} else if r.Backends == nil && !slices.Equal(r.Addresses, p.Identity.Addresses) {
-				s.warn("        It is of an older version, and has other addresses: %s. Make sure that these are the same servers.\n", strings.Join(r.Addresses, ", "))
-			}
 		}
 	}
 	var lines []string

@@ -268,7 +268,7 @@ func (sp *spreader) markAvoided() error {
 			continue
 		}
 		_, err := sp.byID(n.ID).do("CLUSTER", "AVOID", strconv.Itoa(seconds))
-		// Redis, Valkey and older versions lack the command, and do not balance.
+		// Redis and Valkey lack the command, and do not balance.
 		needless := client.IsReply(err) && sp.now.infos[n.ID].SpreadDelaySec == 0 && !n.Avoided
 		if err != nil && !needless {
 			return err

@@ -187,7 +187,7 @@ type ReplicaInfo struct {
 	EOF        bool   // the replica can take a snapshot of unknown size
 	PSYNC2     bool   // the replica can follow a stream whose replication ID changes
 	Kvorum     bool   // the replica is kvorum
-	Ungrouped  bool   // the replica says that it belongs to no min-sync-replicas group; earlier releases do not
+	Ungrouped  bool   // the replica says that it belongs to no min-sync-replicas group
 	Observer   bool   // the follower counts for nothing, as a backup process
 	Urgent     bool   // writes wait for the snapshot that the replica asks for
 	Standby    bool   // the replica is at a standby site

@@ -4,7 +4,7 @@ import "kvorum/base/logx"
 
 // markCurrent touches the manifest if the AOF has all writes. A snapshot has the data of the moment when it began, but the modification
 // time of its end. So whoever chooses between the two files by their times would otherwise prefer a snapshot that lacks the latest
-// writes. The containers' entry point does so without a record, and after a rollback to an earlier release. Any goroutine may call it.
+// writes. The containers' entry point does so without a record. Any goroutine may call it.
 func (a *AOF) markCurrent() {
 	a.mu.Lock()
 	failing := a.writeErrText != ""

@@ -26,8 +26,8 @@ const (
 	startFreeMin = 64 << 20
 )
 
-// spoolNames matches the names of spools. Those of versions up to 0.3.0 end with .rdb.
-var spoolNames = regexp.MustCompile(`^temp-sync-\d+\.(?:tmp|rdb)$`)
+// spoolNames matches the names of spools.
+var spoolNames = regexp.MustCompile(`^temp-sync-\d+\.tmp$`)
 
 // spareDirs returns the directories for spools that the server's own cannot take, in the order of preference.
 func spareDirs() []string { return []string{os.TempDir(), "/dev/shm"} }

@@ -22,13 +22,12 @@ type layout struct {
 	slots  []uint16   // for each slot of a cluster 1 + its shard; 0: nobody serves it
 	// blocks has for each blockSlots slots what slots has for all of them, or 0 if they differ. It stays in the processor's cache.
 	blocks [slot.Count / blockSlots]uint16
-	stamp  uint32        // checksum of the masters' addresses and their keys
 	held   bool          // no key has a master until the entry of a move says where the keys are
 	hold   time.Duration // how long the end of a move may keep the layout held
 
 	standbys []*server // the servers that may get keys next: see subscribeorigin.go
 
-	sharedStamp uint32 // as stamp, and the same in all proxies of a deployment: the masters of a cluster count by their node IDs
+	sharedStamp uint32 // checksum of the masters and their keys, the same in all proxies: a cluster's masters count by node ID, others by address
 }
 
 // shard is a part of the keys with its servers.
@@ -45,7 +44,7 @@ func (a shard) equal(b shard) bool {
 
 // equal reports whether two layouts are known to be the same. Those of Codis never are.
 func (l *layout) equal(other *layout) bool {
-	return l.setup == other.setup && l.stamp == other.stamp && l.sharedStamp == other.sharedStamp && l.held == other.held && l.codis == nil &&
+	return l.setup == other.setup && l.sharedStamp == other.sharedStamp && l.held == other.held && l.codis == nil &&
 		slices.Equal(l.standbys, other.standbys) && slices.Equal(l.slots, other.slots) && slices.EqualFunc(l.shards, other.shards, shard.equal)
 }
 
@@ -97,12 +96,11 @@ func (pool *Pool) lay() *layout {
 		return pool.servers[key]
 	}
 	if o.Kind == Codis {
-		l.stamp = crc32.ChecksumIEEE(l.laySlots(pool.slots, serverAt))
-		l.sharedStamp = l.stamp
+		l.sharedStamp = crc32.ChecksumIEEE(l.laySlots(pool.slots, serverAt))
 		return l
 	}
 	var ejected []bool
-	var sum, ids, slots []byte
+	var sum []byte
 	for i, known := range pool.knownShards() {
 		name := ""
 		if o.Kind != Cluster {
@@ -121,12 +119,11 @@ func (pool *Pool) lay() *layout {
 		}
 		l.shards, ejected = append(l.shards, sh), append(ejected, sh.ejected)
 		sum = append(sum, ' ')
-		if !sh.ejected {
+		switch {
+		case o.Kind == Cluster && sh.master != nil:
+			sum = append(sum, known.Name...)
+		case o.Kind != Cluster && !sh.ejected:
 			sum = append(sum, known.Master.Address...)
-		}
-		ids = append(ids, ' ')
-		if sh.master != nil {
-			ids = append(ids, known.Name...)
 		}
 	}
 	if o.Kind == Cluster {
@@ -138,7 +135,7 @@ func (pool *Pool) lay() *layout {
 			}
 		}
 		for _, n := range l.slots {
-			slots = append(slots, byte(n), byte(n>>8))
+			sum = append(sum, byte(n), byte(n>>8))
 		}
 		for i := range l.blocks {
 			if block := l.slots[i*blockSlots:][:blockSlots]; slices.Min(block) == slices.Max(block) {
@@ -148,11 +145,7 @@ func (pool *Pool) lay() *layout {
 	} else if o.EjectPolicy == Rehash && slices.Contains(ejected, true) {
 		l.places = l.places.Without(ejected)
 	}
-	l.stamp = crc32.ChecksumIEEE(append(sum, slots...))
-	l.sharedStamp = l.stamp
-	if o.Kind == Cluster {
-		l.sharedStamp = crc32.ChecksumIEEE(append(ids, slots...))
-	}
+	l.sharedStamp = crc32.ChecksumIEEE(sum)
 	return l
 }
 

@@ -24,8 +24,8 @@ import (
 // cursor with another stamp begins anew: SCAN may return a key twice, but must not miss one.
 //
 // Behind a load balancer a scan ends only if all proxies have the same stamp. So in a cluster it is made from node IDs, not from addresses:
-// a node reaches itself by another address than its backends do. Older proxies make it from the layout alone, some from addresses. Such a
-// plain stamp is accepted and kept, so that a scan ends during a rolling upgrade. A scan also gets one from a server that hides its run_id.
+// a node reaches itself by another address than its backends do. If a server hides its run_id, the scan gets a plain stamp, which is made
+// from the layout alone, and keeps it.
 //
 // Keys of a slot that is being migrated leave one master for another, which the scan may have passed, and the layout does not show it.
 // So if there are such targets when the last master is done, a second round goes through them. Its cursors have ten more bits, all 0:
@@ -109,7 +109,7 @@ func (r *scanRound) check(cursor uint64, k *backend.Conn) (valid, plain bool) {
 	if cursor == 0 || identified && cursor > stampMax && stamp == r.stamp(k, inner) {
 		return true, false
 	}
-	plain = stamp == plainStamp(r.checksum) || !r.second && stamp == plainStamp(r.layout.stamp)
+	plain = stamp == plainStamp(r.checksum)
 	return plain, plain
 }
 

@@ -18,7 +18,7 @@ import (
 //	bit 45: 1 | 13 bits: stamp | 32 bits: cursor of the server
 //
 // That is at most 14 digits, which a double holds and Lua prints. A server ignores the bits above the size of its table. So the request
-// goes on unchanged, also in a transaction, and the cursor works in a script and at an older proxy. Only the reply changes: if another
+// goes on unchanged, also in a transaction, and the cursor works in a script. Only the reply changes: if another
 // process has answered than the stamp names, its elements are real ones, but the next cursor leads to the beginning. A cursor without
 // bit 45 is a server's own, and is not checked.
 

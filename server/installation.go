@@ -1,7 +1,7 @@
 package server
 
 // A server of kvorum init tells in INFO what is installed on its host, so that kvorum status can compare the hosts. That is no directive:
-// it changes without a restart, and older versions must be able to start with the same files.
+// it changes without a restart.
 
 import (
 	"encoding/json"

@@ -65,7 +65,7 @@ func TestTemporaryFilesOfKilledServersGo(t *testing.T) {
 	await(t, func() bool { return len(temps(t, dir)) == 1 })
 
 	// These process IDs cannot exist: the largest one is 2^22.
-	touch(t, dir, "temp-99999999.rdb", "temp-diverged-99999999.aof", "temp-sync-123.rdb", "redis.conf.temp-99999999",
+	touch(t, dir, "temp-99999999.rdb", "temp-diverged-99999999.aof", "temp-sync-123.tmp", "redis.conf.temp-99999999",
 		"temp-mine.rdb", "redis.conf.20240131", "other.conf.temp-99999999")
 	if err := os.WriteFile(dir+"/redis.conf", nil, 0o644); err != nil {
 		t.Fatal(err)

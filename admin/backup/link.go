@@ -191,7 +191,7 @@ func (l *link) sync(r replica.Request) (now position, rdbFile io.Reader, err err
 }
 
 // acknowledge keeps the link alive. A server that takes it for a replica is told no progress, so that WAIT does not count it.
-// kvorum also gets the words of a report, which its older releases ignore.
+// kvorum also gets the words of a report.
 func (l *link) acknowledge(offset int64, report []string) error {
 	if l.hidden() {
 		return l.Send(resp.AppendCommandStrings(nil, append([]string{"REPLCONF", "ACK", strconv.FormatInt(offset, 10)}, report...)...))

@@ -72,9 +72,6 @@ func (p *Pool) checkProxies(own, others map[string]move.Report) error {
 		if len(r.SplitTags) > 0 {
 			return p.errSplitTags(name, r)
 		}
-		if r.Backends == nil && known && !slices.Equal(was, r.Addresses) { // an older version tells no more
-			return wire.Failf("The proxy %s has got other servers during the migration.", name)
-		}
 		err := p.checkBackends(name, r)
 		switch {
 		case err == nil:

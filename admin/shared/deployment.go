@@ -28,7 +28,7 @@ import (
 )
 
 // Read returns all entries of a node, tombstones included; Set.Text is the form in which to store them, and rules.Parse reads it.
-// They have password hashes, and masterauth in clear. Error: rules.ErrUnsupported for Redis, Valkey and earlier releases.
+// They have password hashes, and masterauth in clear. Error: rules.ErrUnsupported for Redis and Valkey.
 func Read(node client.Sender) (rules.Set, error) {
 	return parsed(node.Call("SHARED", "DUMP"))
 }

@@ -1,7 +1,7 @@
 package survey
 
 // Servers and Sentinels of kvorum init tell what is installed on their hosts. These checks compare that among the hosts, and with what
-// runs, so they need no copy of the operator's directory. Hosts with an older version tell nothing.
+// runs, so they need no copy of the operator's directory.
 
 import (
 	"cmp"

@@ -9,16 +9,16 @@ import (
 func TestInstallationsAreCompared(t *testing.T) {
 	const second = "@id:x;@revision:2;@digest:bb;"
 	for name, c := range map[string]struct{ master, replica, want string }{
-		"forgotten host":      {second, "@id:x;@revision:1;@digest:aa", "problem.change.revisions a: 2 (bb); b: 1 (aa)"},
-		"two copies":          {second, "@id:x;@revision:2;@digest:cc", "problem.change.revisions a: 2 (bb); b: 2 (cc)"},
-		"equal content":       {second, "@id:x;@revision:5;@digest:bb", ""},
-		"older files":         {second, "@id:x;@revision:0", ""},
-		"older version":       {second, "", ""},
-		"another deployment":  {second + "@removed_hosts:b", "@id:y;@revision:1;@digest:aa", ""},
-		"sync, older version": {second + "@sync_added:1", "", "problem.change.sync a"},
-		"removed":             {second + "@removed_hosts:b c", "@id:x;@revision:1;@digest:aa", "problem.host.removed b"},
-		"removed and older":   {second + "@removed_hosts:b", "", "problem.host.removed b"},
-		"added again":         {second + "@removed_hosts:b", "@id:x;@revision:3;@digest:cc", "problem.change.revisions a: 2 (bb); b: 3 (cc)"},
+		"forgotten host":     {second, "@id:x;@revision:1;@digest:aa", "problem.change.revisions a: 2 (bb); b: 1 (aa)"},
+		"two copies":         {second, "@id:x;@revision:2;@digest:cc", "problem.change.revisions a: 2 (bb); b: 2 (cc)"},
+		"equal content":      {second, "@id:x;@revision:5;@digest:bb", ""},
+		"older files":        {second, "@id:x;@revision:0", ""},
+		"started by hand":    {second, "", ""},
+		"another deployment": {second + "@removed_hosts:b", "@id:y;@revision:1;@digest:aa", ""},
+		"sync, by hand":      {second + "@sync_added:1", "", "problem.change.sync a"},
+		"removed":            {second + "@removed_hosts:b c", "@id:x;@revision:1;@digest:aa", "problem.host.removed b"},
+		"removed, by hand":   {second + "@removed_hosts:b", "", "problem.host.removed b"},
+		"added again":        {second + "@removed_hosts:b", "@id:x;@revision:3;@digest:cc", "problem.change.revisions a: 2 (bb); b: 3 (cc)"},
 	} {
 		expand := strings.NewReplacer("@", "deployment_").Replace
 		p := overviewOf(map[string][]string{

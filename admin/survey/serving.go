@@ -8,7 +8,7 @@ import (
 	"kvorum/base/serving"
 )
 
-// impairment returns why a server cannot serve. Redis, Valkey and earlier versions show some of the reasons in other fields.
+// impairment returns why a server cannot serve. Redis and Valkey show some of the reasons in other fields.
 func (m *member) impairment() serving.Reason {
 	switch {
 	case m.info.Serving.Reason.Impaired():

@@ -6,7 +6,7 @@ const (
 	AwaitingFile = ".awaiting-restart.json" // the run IDs of the processes that need a restart
 )
 
-// Installation is what kvorum host install has last installed on a server's host. It is zero for other servers, and for older versions.
+// Installation is what kvorum host install has last installed on a server's host. It is zero for other servers.
 type Installation struct {
 	Deployment string // the beginning of the deployment's ID
 	Host       string

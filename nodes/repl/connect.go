@@ -71,9 +71,7 @@ func (r *Node) greet(ctx context.Context, conn net.Conn, address string, timeout
 		case bytes.HasPrefix(reply, []byte("-DENIED")): // protected mode: the connection ends, and the next request would not tell why
 			return errors.New(string(reply))
 		case bytes.HasPrefix(reply, []byte(frontend.ErrMaxClients)):
-			if _, err := other.Line(); err != nil { // up to version 0.3.0, a member of the same group goes on with OK
-				return errors.New(frontend.ErrMaxClients)
-			}
+			return errors.New(frontend.ErrMaxClients)
 		}
 	}
 	return conn.SetDeadline(time.Time{})

@@ -40,7 +40,7 @@ func (r *Node) Inherited(id string) (offset int64) {
 }
 
 // AwaitInherited returns the Inherited of this server's master, as soon as that is decided. It returns 0 if ctx ends first, or the master
-// refuses the question, as Redis and earlier releases do.
+// refuses the question, as Redis does.
 func (r *Node) AwaitInherited(ctx context.Context, id string) (offset int64) {
 	for {
 		var link rules.MasterLink

@@ -40,7 +40,7 @@ func (m *Mover) Import(r rules.Request) (name bus.ID, err error) {
 	if reason, found := strings.CutPrefix(answer, rules.Refused); found {
 		return name, fmt.Errorf("the source node %s cannot migrate the slots: %s", r.Source, reason)
 	}
-	return name, fmt.Errorf("the source node %s cannot take part: it is another server or an older kvorum, or denies the request (%s). %s",
+	return name, fmt.Errorf("the source node %s cannot take part: it is not kvorum, or denies the request (%s). %s",
 		r.Source, answer, rules.KeyByKey)
 }
 

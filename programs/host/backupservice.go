@@ -91,7 +91,7 @@ func (s *session) withBackup(join func() error) error {
 	}
 	for _, own := range s.own() {
 		if own.program == dataServer { // from now on kvorum status misses the backup
-			_ = s.send(own.address(), "REPLCONF", "EXPECT-BACKUP", "yes") // a server of an older release does not know the option
+			_ = s.send(own.address(), "REPLCONF", "EXPECT-BACKUP", "yes") // the installation does not depend on it
 		}
 	}
 	existed := s.isFounded()

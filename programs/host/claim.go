@@ -44,7 +44,7 @@ func (s *session) rivals() []string {
 		for line := range strings.Lines(string(list.Str)) {
 			fields := client.ClientFields(line)
 			idle, _ := strconv.Atoi(fields["idle"])
-			expired := fields["cmd"] == "ping" && time.Duration(idle)*time.Second > claimExpiry // older versions do not renew
+			expired := time.Duration(idle)*time.Second > claimExpiry
 			if other, claims := strings.CutPrefix(fields["name"], claimPrefix); claims && other != s.Host && !expired {
 				hosts = append(hosts, other)
 			}

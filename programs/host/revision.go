@@ -235,10 +235,6 @@ func (s *session) checkRevision(source directory) error {
 		return err
 	}
 
-	if len(s.Revisions) == 0 && len(installed.Revisions) > 1 {
-		s.say("Warning: these files are from an older release, and may undo the changes that %s has got since. kvorum init adds their revision.", s.Host)
-	}
-
 	var difference text
 	have, get := installed.Revisions.values(), s.Revisions.values()
 	for _, name := range reverted(installed.Revisions, s.Revisions, command) {

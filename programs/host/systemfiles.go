@@ -11,7 +11,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"kvorum/base/vfs"
@@ -27,15 +26,6 @@ const (
 	packageUnitDir = "lib/systemd/system/"
 	logrotateFile  = "etc/logrotate.d/kvorum"
 )
-
-// unstampedUnits are the checksums of the units that releases up to 0.3.0 wrote, with packageBinary as their program.
-var unstampedUnits = []string{
-	"fc23d4e224d47c7b", "04604aef45cbc076", // kvorum-backup.service
-	"6c23c4a8975c465e", "0a8c00955afd4f84", // kvorum-dashboard.service
-	"53259712e495751f", "f7643ceb516edecc", // kvorum-proxy@.service
-	"37e2ba1a05ac65ed", "6311ef2078439036", // kvorum-sentinel@.service
-	"4b94ee513d68dbc2", "95f19877bfc05791", // kvorum@.service
-}
 
 // systemFile is a file outside of kvorum's own directories. Without a text, it should not exist.
 type systemFile struct{ path, text string }
@@ -68,7 +58,7 @@ func (m machine) mayReplace(live string) bool {
 	case strings.Contains(content, "\nExecStart=") && !strings.Contains(content, "\nExecStart="+m.binary+" "):
 		return false
 	}
-	return live == stamped(content) || slices.Contains(unstampedUnits, unitChecksum(strings.ReplaceAll(content, m.binary, packageBinary)))
+	return live == stamped(content)
 }
 
 // unpackagedFiles returns the files that no package has brought.

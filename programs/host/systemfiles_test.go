@@ -35,12 +35,12 @@ func TestOnlyUneditedUnitsAreRenewed(t *testing.T) {
 		t.Fatalf("want log rotation, and nothing outdated: %v", outdated)
 	}
 	path := s.path(unitDir + "kvorum@.service")
-	current, ofOtherBinary := textOfFile(t, path), textOfFile(t, "testdata/unit-0.2.0.service")
-	released := strings.ReplaceAll(ofOtherBinary, packageBinary, s.binary)
+	current := textOfFile(t, path)
+	_, unstamped, _ := strings.Cut(current, "\n")
+	ofOtherBinary := stamped(strings.ReplaceAll(unstamped, s.binary, packageBinary))
 	const edit = "Nice=5\n"
 	for live, renewed := range map[string]bool{
-		released: true, stamped(released + edit): true,
-		released + edit: false, current + edit: false, ofOtherBinary: false, "": false,
+		stamped(unstamped + edit): true, unstamped: false, current + edit: false, ofOtherBinary: false, "": false,
 	} {
 		must(t, os.WriteFile(path, []byte(live), 0o644))
 		announced := slices.Contains(s.outdatedUnits(), path)

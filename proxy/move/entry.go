@@ -121,7 +121,6 @@ type Report struct {
 	Seconds   int64            `json:"seconds"`           // for how long the proxy has counted
 	Refused   map[string]int64 `json:"refused,omitempty"` // requests that a cluster would have refused, by command
 
-	// Proxies of version 4044435a tell none of these.
 	Names     []string `json:"names,omitempty"`     // Identity.Names
 	Addresses []string `json:"addresses,omitempty"` // Identity.Addresses
 	RunID     string   `json:"run_id,omitempty"`    // of one of the old servers; "" until one has answered
@@ -132,7 +131,7 @@ type Report struct {
 	// SplitTags counts, by command, the requests whose keys share a hash tag but not an old server.
 	SplitTags map[string]int64 `json:"split_tags,omitempty"`
 
-	Backends map[string]Backend `json:"backends,omitempty"` // by their names; nil from proxies for Codis, and from older versions
+	Backends map[string]Backend `json:"backends,omitempty"` // by their names; nil from proxies for Codis
 
 	Age time.Duration `json:"-"` // how long ago the proxy has written the report; set by Store.Reports
 }

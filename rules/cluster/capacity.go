@@ -13,7 +13,7 @@ import (
 func (m *Machine) isTooSmall() bool {
 	master := m.self.master
 	own := nodeinfo.Memory{Used: m.server.MemoryBytes, Max: m.settings.MaxMemory}
-	return master != nil && master.placement.HasMaxMemory && own.TooSmall(master.placement.MaxMemory)
+	return master != nil && master.placement.Is(bus.Placed) && own.TooSmall(master.placement.MaxMemory)
 }
 
 // largerSuccessor returns the successor to ask before the first one if that is too small, or nil. It may lag: the others are still

@@ -12,10 +12,10 @@ func TestReplicaTellsThatItIsTooSmall(t *testing.T) {
 		used   int64
 		want   bool
 	}{
-		"full, with a lower limit": {bus.Placement{MaxMemory: 2000, HasMaxMemory: true}, 1000, true},
-		"with room":                {bus.Placement{MaxMemory: 2000, HasMaxMemory: true}, 900, false},
-		"a cache like its master":  {bus.Placement{MaxMemory: 1000, HasMaxMemory: true}, 1000, false},
-		"of an older version":      {bus.Placement{}, 1000, false},
+		"full, with a lower limit": {bus.Placement{State: bus.Placed, MaxMemory: 2000}, 1000, true},
+		"with room":                {bus.Placement{State: bus.Placed, MaxMemory: 2000}, 900, false},
+		"a cache like its master":  {bus.Placement{State: bus.Placed, MaxMemory: 1000}, 1000, false},
+		"of Redis":                 {bus.Placement{}, 1000, false},
 	} {
 		m, _ := replicaOfTwoShards(t)
 		m.settings.MaxMemory, m.self.master.placement = 1000, test.master

@@ -67,7 +67,7 @@ func (m *Machine) findOrphan() (orphan *Node, replicasMax int) {
 }
 
 // comesFirst reports whether this replica is the first among those whose masters have the given number of working replicas: those outside
-// the orphan's host or zone come first, and then the smallest ID. Redis, Valkey and older versions go by the ID alone. If one of them is
+// the orphan's host or zone come first, and then the smallest ID. Redis and Valkey go by the ID alone. If one of them is
 // a candidate, all do so, or else two replicas would move.
 //
 // COMPAT: cluster-orphan-domain: Redis knows no hosts here.

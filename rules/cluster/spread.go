@@ -64,8 +64,7 @@ func (m *Machine) AvoidedMs(now int64) int64 { return max(m.spread.avoidUntil-no
 
 // ownPlacement returns what this node tells the others.
 func (m *Machine) ownPlacement() bus.Placement {
-	p := bus.Placement{State: bus.Placed, Host: m.settings.Host, Zone: m.settings.Zone, Site: m.settings.Site}
-	p.MaxMemory, p.HasMaxMemory = m.settings.MaxMemory, true
+	p := bus.Placement{State: bus.Placed, Host: m.settings.Host, Zone: m.settings.Zone, Site: m.settings.Site, MaxMemory: m.settings.MaxMemory}
 	if m.isTooSmall() {
 		p.State |= bus.TooSmall
 	}

@@ -4,9 +4,8 @@ package quorum
 // which execution was known to be the cause of the wait. This only postpones errors: it commits nothing, and grants no lease.
 // A master with a witness need not wait, and marks a busy replica like an absent one.
 
-// StillExecuting is the offset of an acknowledgement by which a member reports that it is executing the stream. A master of an earlier
-// version ignores it, as it does any offset that it has heard before. It is also the answer to REPLCONF SAFE
-// while a commit waits for such a member, or for members that make progress.
+// StillExecuting is the offset of an acknowledgement by which a member reports that it is executing the stream. It is also the answer
+// to REPLCONF SAFE while a commit waits for such a member, or for members that make progress.
 const StillExecuting = -1
 
 // stallsMax is how many stalls of a master can delay one acknowledgement: before the bytes are queued, before they are sent, and before

@@ -22,8 +22,7 @@ import (
 // This file has the rules of elections. mark.go sets and clears the mark, witnesslist.go changes the members, and witnessstore.go is
 // the witness itself.
 
-// listText is a List in files and messages. With a witness its members are under another key. Versions of kvorum that would ignore the
-// mark then find an empty list, and reject the whole message.
+// listText is a List in files and messages. With a witness its members are under another key.
 type listText struct {
 	K       int      `json:"k"`
 	IDs     []string `json:"ids,omitempty"`

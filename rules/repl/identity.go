@@ -91,9 +91,6 @@ func (a *Answer) Complete(line string) (whole bool) {
 		return false
 	}
 	a.Position, a.Node, a.Self = i.Position, i.Node, i.Self
-	if len(i.Runs) == 0 { // earlier releases do not tell its role here
-		return false
-	}
 	a.Master, a.Linked = i.Master, i.Linked
 	return true
 }

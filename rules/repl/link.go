@@ -257,8 +257,7 @@ func (m *Machine) pingReply(line string) {
 	}
 }
 
-// CapaUngrouped is the capability by which a replica says that it belongs to no group. Members send no word of their own, because
-// those of earlier releases would lack it.
+// CapaUngrouped is the capability by which a replica says that it belongs to no group. Members send no word of their own.
 const CapaUngrouped = "kvorum-no-group"
 
 // capabilities returns the request that announces them. Masters pass over words that they do not know.

@@ -550,8 +550,8 @@ func (side *masterSide) mayAdd() bool {
 	return !m.IsReplica() && len(side.peers) > 0 && m.failover.state == FailoverNone && !m.atRest && !m.pausing
 }
 
-// AckAfterFsync is the argument of REPLCONF GETACK that also asks for an fsync, and for another acknowledgement after it. Redis, Valkey
-// and older versions ignore the argument.
+// AckAfterFsync is the argument of REPLCONF GETACK that also asks for an fsync, and for another acknowledgement after it. Redis
+// and Valkey ignore the argument.
 const AckAfterFsync = "F"
 
 // askAcks asks the replicas to acknowledge at once.

@@ -72,7 +72,7 @@ type Answer struct {
 	Linked       bool   // the link to that master is up
 	// MasterIsElsewhere says that Master is an IP address or an announced name which the asking server does not have.
 	MasterIsElsewhere bool
-	Self              // zero on Redis, Valkey and earlier releases
+	Self              // zero on Redis and Valkey
 }
 
 // Verdict says why a server starts with its role.

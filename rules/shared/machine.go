@@ -75,7 +75,7 @@ type Call struct {
 
 // Errors of an exchange.
 var (
-	// ErrUnsupported says that a server has no shared entries: it is Redis, Valkey or an earlier kvorum.
+	// ErrUnsupported says that a server has no shared entries: it is Redis or Valkey.
 	ErrUnsupported = errors.New("the server does not support shared entries")
 	// ErrUnreachable says that a server has not answered.
 	ErrUnreachable = errors.New("the server does not answer")

@@ -3,50 +3,16 @@ package proxy
 import (
 	"cmp"
 	"fmt"
-	"hash/crc32"
 	"strconv"
 	"strings"
 	"testing"
 
-	"kvorum/base/slot"
 	"kvorum/resp"
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
 	"kvorum/test/peer"
 	"kvorum/test/talk"
 )
-
-// Older proxies stamp their cursors with the addresses of the masters, and begin anew at any other stamp. A scan that one of them has
-// begun goes on, and keeps its stamp.
-func TestScanOfAnOlderProxyGoesOn(t *testing.T) {
-	t.Parallel()
-	c := cluster.Start(t, "k", "")
-	d := behindCluster(t, c, longTimeout).client(t)
-	const keys = 200
-	for i := range keys {
-		d.Want(fmt.Sprint("SET k", i, " 1"), "OK")
-	}
-	layout := []byte(" " + d.Ask("PROXY WHERE k0"))
-	for range slot.Count {
-		layout = append(layout, 1, 0)
-	}
-	stamp, seen := 1+uint64(crc32.ChecksumIEEE(layout))%1023, map[string]bool{}
-	for cursor := stamp; cursor != 0; {
-		if cursor%1024 != stamp {
-			t.Fatalf("cursor %d lacks the stamp %d", cursor, stamp)
-		}
-		v, err := d.DoChecked("SCAN", fmt.Sprint(cursor))
-		must(t, err)
-		for _, key := range v.Elems[1].Elems {
-			seen[string(key.Str)] = true
-		}
-		cursor, err = strconv.ParseUint(string(v.Elems[0].Str), 10, 64)
-		must(t, err)
-	}
-	if len(seen) != keys {
-		t.Errorf("SCAN has returned %d of %d keys", len(seen), keys)
-	}
-}
 
 // A restarted server has its keys in another order, so that its old cursor skips some.
 func TestScanFindsAllKeysAcrossARestart(t *testing.T) {
@@ -232,7 +198,7 @@ func TestScanOfACollectionFollowsItsKey(t *testing.T) {
 	}
 }
 
-// Other slots move all the time, and every third call goes straight to the server, as that of an older proxy does.
+// Other slots move all the time, and every third call goes straight to the server.
 func TestScanOfACollectionGoesOnWhileItsServerStays(t *testing.T) {
 	t.Parallel()
 	const elements = 1000

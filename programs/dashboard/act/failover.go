@@ -92,7 +92,7 @@ func (p *planner) failoverRequest(g *survey.Group, successor *survey.Node) plan.
 		v, _ := reach.Once(p.ctx, sentinels[0], p.Login, "SENTINEL", "MASTER", watchedName(g)) // the failover's own step reports an error
 		master := topology.ParseInstance(v)
 		f.DownMaxMs = 10*master.DownAfterMs + master.DownMs
-		f.Coordinated = p.overview.Node(sentinels[0]).Status.Is(nodeinfo.Kvorum, 0, 5)
+		f.Coordinated = p.overview.Node(sentinels[0]).Status.Product == nodeinfo.Kvorum
 	}
 	for _, s := range append([]*plan.Server{f.Master}, f.Master.Followers...) {
 		p.tryCredentials(s, candidates)

@@ -38,7 +38,7 @@ func (p *set) clusterNode(s *container.Setup) error {
 	for directive, variable := range map[string]string{
 		"cluster-physical-host": "KVORUM_NODE_NAME", "availability-zone": "KVORUM_ZONE", "cluster-spread-delay": "KVORUM_SPREAD_DELAY",
 	} {
-		if value := os.Getenv(variable); value != "" { // variables, because an older image would refuse the directives
+		if value := os.Getenv(variable); value != "" {
 			s.Default(directive, value)
 		}
 	}

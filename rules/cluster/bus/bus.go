@@ -152,7 +152,7 @@ const (
 	atMarks       = 2253
 )
 
-// fastBit is Header.Fast in the byte atPardons, which earlier releases only compare with zero.
+// fastBit is Header.Fast in the byte atPardons.
 const fastBit = 2
 
 // Types of extensions.

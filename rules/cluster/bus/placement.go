@@ -16,8 +16,7 @@ type Placement struct {
 	Zone  string
 	Site  string // cluster-site
 
-	MaxMemory    int64
-	HasMaxMemory bool // older versions do not
+	MaxMemory int64
 }
 
 // PlacementState is a set of bits.
@@ -43,9 +42,7 @@ func appendPlacement(b []byte, p *Placement) []byte {
 		return b
 	}
 	value := append([]byte{byte(p.State)}, p.Host+"\x00"+p.Zone+"\x00"+p.Site+"\x00"...)
-	if p.HasMaxMemory {
-		value = append(strconv.AppendInt(value, p.MaxMemory, 10), 0)
-	}
+	value = append(strconv.AppendInt(value, p.MaxMemory, 10), 0)
 	return appendExtension(b, extPlacement, value)
 }
 
@@ -59,6 +56,6 @@ func parsePlacement(value []byte) Placement {
 		site = nil
 	}
 	p := Placement{State: PlacementState(value[0]), Host: string(host), Zone: string(zone), Site: string(site)}
-	p.MaxMemory, p.HasMaxMemory = num.ParseInt64(limit)
+	p.MaxMemory, _ = num.ParseInt64(limit) // a damaged number is no limit
 	return p
 }
