@@ -20,7 +20,11 @@ func (send Sender) Call(words ...string) (resp.Value, error) {
 
 // AskInfo returns the fields of INFO; nil after an error.
 func AskInfo(send Sender, sections ...string) (Info, error) {
-	return infoOf(send.Call(append([]string{"INFO"}, sections...)...))
+	v, err := send.Call(append([]string{"INFO"}, sections...)...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseInfo(string(v.Str)), nil
 }
 
 // AskStatus returns what some sections of INFO say, or the default ones; the zero value after an error.
@@ -39,16 +43,6 @@ func AskClusterStatus(send Sender) (nodeinfo.ClusterStatus, error) {
 		return nodeinfo.ClusterStatus{}, err
 	}
 	return nodeinfo.ParseCluster(string(v.Str)), nil
-}
-
-// AskClusterInfo returns the fields of CLUSTER INFO; nil after an error.
-func AskClusterInfo(send Sender) (Info, error) { return infoOf(send.Call("CLUSTER", "INFO")) }
-
-func infoOf(v resp.Value, err error) (Info, error) {
-	if err != nil {
-		return nil, err
-	}
-	return ParseInfo(string(v.Str)), nil
 }
 
 // AskSetting returns the value of a directive. known is false after an error, and if the server has no such directive.

@@ -85,16 +85,3 @@ func (f Info) Keys() (sum int64) {
 	}
 	return sum
 }
-
-// PlainMemory returns what used_memory would be without value compression. It needs the default sections.
-func (f Info) PlainMemory() int64 {
-	return max(f.Number("used_memory"), f.Number("used_memory_uncompressed"))
-}
-
-// MemoryAt returns about how much memory the server's data would take at another server, which may not compress values.
-func (f Info) MemoryAt(other Info) int64 {
-	if other["value_compression_enabled"] == "1" {
-		return f.Number("used_memory")
-	}
-	return f.PlainMemory()
-}

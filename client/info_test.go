@@ -8,11 +8,3 @@ func TestNumbersOfInfo(t *testing.T) {
 		t.Errorf("%d keys, %v", f.Keys(), f)
 	}
 }
-
-func TestMemoryAtAnotherServer(t *testing.T) {
-	compressing := Info{"used_memory": "40", "used_memory_uncompressed": "100", "value_compression_enabled": "1"}
-	redis := Info{"used_memory": "70"}
-	if a, b, c := compressing.MemoryAt(redis), compressing.MemoryAt(compressing), redis.MemoryAt(compressing); a != 100 || b != 40 || c != 70 {
-		t.Errorf("%d at Redis, %d at its like, %d from Redis; want 100, 40, 70", a, b, c)
-	}
-}

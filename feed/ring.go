@@ -102,7 +102,7 @@ func (r *Ring) Append(db int, args ...[]byte) {
 	if !r.f.enabled.Load() {
 		return
 	}
-	c, need := r.cur, recordHead+resp.CommandRoom(args)
+	c, need := r.cur, recordHead+resp.CommandSizeMax(args)
 	if c == nil || len(c.buf)-r.pos < need {
 		c = r.nextChunk(need)
 	}
@@ -136,7 +136,7 @@ func (r *Ring) appendMarked(db int, args [][]byte) {
 	if !r.f.enabled.Load() {
 		return
 	}
-	c, need := r.cur, recordHead+resp.CommandRoom(args)
+	c, need := r.cur, recordHead+resp.CommandSizeMax(args)
 	if c == nil || len(c.buf)-r.pos < need {
 		c = r.nextChunk(need)
 	}

@@ -59,10 +59,10 @@ func (p *parts) add(place int, key []byte) uint16 {
 func (p *parts) reserve(args [][]byte, step int) {
 	sizes := make([]int, len(p.list))
 	for i, n := range p.of {
-		sizes[n] += resp.CommandRoom(args[1+i*step:][:step])
+		sizes[n] += resp.CommandSizeMax(args[1+i*step:][:step])
 	}
 	for i, size := range sizes {
-		p.list[i].request = slices.Grow(p.list[i].request, size+resp.CommandRoom(args[:1]))
+		p.list[i].request = slices.Grow(p.list[i].request, size+resp.CommandSizeMax(args[:1]))
 	}
 }
 

@@ -74,7 +74,7 @@ func (s *session) enqueue(r *rule, args [][]byte) {
 		s.refuse(r, problem)
 		return
 	}
-	if int64(t.queue.bytes()+resp.CommandRoom(args)) > s.loop.proxy.inputMax {
+	if int64(t.queue.bytes()+resp.CommandSizeMax(args)) > s.loop.proxy.inputMax {
 		s.conn.Close()
 		return
 	}

@@ -27,7 +27,7 @@ const txnPieceMin, txnPiece = 256, 256 << 10
 
 // add appends a command. args are borrowed.
 func (q *txnQueue) add(r *rule, args [][]byte) {
-	last, needed := len(q.pieces)-1, resp.CommandRoom(args)
+	last, needed := len(q.pieces)-1, resp.CommandSizeMax(args)
 	if last < 0 || cap(q.pieces[last])-len(q.pieces[last]) < needed {
 		size := needed
 		if needed < txnPiece/8 {

@@ -35,8 +35,8 @@ func AppendArrayHead(dst []byte, n int) []byte { return appendHead(dst, '*', int
 // store of a small header writes beyond it.
 const argOverheadMax = 32
 
-// CommandRoom returns how much space PutCommand may write to: an upper bound, cheap to compute.
-func CommandRoom(args [][]byte) int {
+// CommandSizeMax returns how much space PutCommand may write to: an upper bound, cheap to compute.
+func CommandSizeMax(args [][]byte) int {
 	n := argOverheadMax
 	for _, a := range args {
 		n += len(a) + argOverheadMax
@@ -45,7 +45,7 @@ func CommandRoom(args [][]byte) int {
 }
 
 // PutCommand writes the request to the start of dst, as AppendCommand would append it, and
-// returns its size. dst must have CommandRoom bytes: some bytes behind the request may be
+// returns its size. dst must have CommandSizeMax bytes: some bytes behind the request may be
 // overwritten too. It is for callers that manage their own buffers.
 func PutCommand(dst []byte, args [][]byte) int {
 	n := 0

@@ -150,7 +150,7 @@ func TestCommands(t *testing.T) {
 	if s := AppendCommandStrings(nil, "SET", "", string(args[2])); !bytes.Equal(b, s) {
 		t.Errorf("strings: %q", s)
 	}
-	dst := make([]byte, CommandRoom(args))
+	dst := make([]byte, CommandSizeMax(args))
 	if n := PutCommand(dst, args); !bytes.Equal(dst[:n], b) {
 		t.Errorf("put %q", dst[:n])
 	}

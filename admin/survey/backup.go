@@ -110,7 +110,7 @@ func askBackup(ctx context.Context, web *http.Client, address string) (newestMs 
 // backup reports a backup that is yet to be restored, does not answer, or stores no recovery points.
 func (d *diagnosis) backup() {
 	awaitsRestore := func(n *Node) bool { return n.audited() && n.member.audit.accounts[client.RestoreUser].Exists }
-	isLate := func(n *Node) bool { return n.answers() && n.Status.BackupPoint.Overdue }
+	isLate := func(n *Node) bool { return n.answers() && n.Status.BackupPoint.Late }
 	switch b := d.Backup; {
 	case slices.ContainsFunc(d.Nodes, awaitsRestore):
 		d.add(Bad, nil, text.Say("problem.backup.unrestored"), "")

@@ -109,7 +109,7 @@ var fields = map[string]func(s *Status, v string){
 	"slaves_unsynced":                func(s *Status, v string) { s.Unsynced = splitList(v) },
 	"backup_link":                    func(s *Status, v string) { s.Backup = BackupLink(v) },
 	"backup_point_age_ms":            func(s *Status, v string) { s.BackupPoint.Exists, s.BackupPoint.AgeMs = number(v) >= 0, number(v) },
-	"backup_overdue":                 func(s *Status, v string) { s.BackupPoint.Reported, s.BackupPoint.Overdue = true, v == "1" },
+	"backup_overdue":                 func(s *Status, v string) { s.BackupPoint.Reported, s.BackupPoint.Late = true, v == "1" },
 	"slaves_too_old":                 func(s *Status, v string) { s.Backlog.TooOld = v },
 
 	"sync_promise_reason":    func(s *Status, v string) { s.Group.Reason = v },

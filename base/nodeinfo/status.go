@@ -96,7 +96,7 @@ type BackupPoint struct {
 	Reported bool // the server is new enough to tell
 	Exists   bool
 	AgeMs    int64
-	Overdue  bool // a connected backup stores no new ones
+	Late     bool // a connected backup stores no new ones
 }
 
 // BackupLink says whether kvorum backup run follows a server; "" if the server does not tell.

@@ -118,7 +118,7 @@ func TestWords(t *testing.T) {
 		"rules/quorum/sub/a.go": "package sub\nvar surveyed, RoomMax int",
 		"rules/quorumless/a.go": "package quorumless\nvar surveyed int",
 	})
-	kept := []keptName{{"base/num", "RoomMax", "pinned API"}, {"base/num", "Gone", "pinned API"}}
+	kept := []keptName{{"base/num", "RoomMax", "on disk"}, {"base/num", "Gone", "on disk"}}
 	want(t, CheckWords(tr, kept),
 		"base/num/a.go:2 stopMost has the retired word \"most\": say Max", "base/num/a.go:3 Keeper", "base/num/a.go:3 TTLDue",
 		"base/num/a.go:4 patience", "base/num/a.go:4 tell", "base/num/a.go:5 successor", "base/num/a.go:6 folder2",

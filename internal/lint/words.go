@@ -75,8 +75,6 @@ type keptName struct {
 }
 
 var keptNames = []keptName{
-	{"base/nodeinfo", "Overdue", "pinned API"},
-	{"resp", "CommandRoom", "pinned API"},
 	{"persist", "aofHistory", "the AOF's history file has this name on disk"},
 	{"persist", "history", "the same file"},
 	{"persist/datadir", "historyDeleted", "the same file"},

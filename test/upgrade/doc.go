@@ -1,5 +1,5 @@
-// Package upgrade tests backward compatibility: this version loads all files that a released version has written, and still has its
-// commands, options, directives, flags and Go API. The tests need only Go: no Redis, no git and no root.
+// Package upgrade tests backward compatibility: this version loads all files that a released version has written, and still has the
+// names in testdata/documented.txt, to which a release adds those that it documents. The tests need only Go: no Redis, no git and no root.
 //
 // testdata has a directory for each release, named after its commit, with files that its binary has written. They are never regenerated.
 //
@@ -7,12 +7,10 @@
 //	appendonlydir/               an AOF after a rewrite, with its history file
 //	commands/appendonlydir/      the same AOF with a base that is written as commands
 //	data.txt                     the data in each of these, as that binary has shown them
-//	surface.txt                  its commands, directives and programs
-//	api.txt                      the API of its Go packages; api_test.go says what is pinned
 //
 // Value compression changes none of these formats. This command writes the files for a new release:
 //
-//	KVORUM_SERVER=/path/to/released/kvorum go test ./test/upgrade -run Write -write testdata/COMMIT -tree /path/to/released/source
+//	KVORUM_SERVER=/path/to/released/kvorum go test ./test/upgrade -run Write -write testdata/COMMIT
 //
 // The other samples are copied from running deployments, when a release writes them differently. Each test file describes the scenario:
 //

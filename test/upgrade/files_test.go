@@ -3,6 +3,7 @@ package upgrade
 import (
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -143,5 +144,16 @@ func copyOut(t *testing.T, from, to string) {
 	}
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestReportCountsKeysByModuleType(t *testing.T) {
+	t.Parallel()
+	out, err := exec.Command(peer.Binary(t), "check-rdb", "--report", "testdata/f72d078f/dump-11.rdb").Output()
+	report := strings.Join(strings.Fields(string(out)), " ")
+	for _, row := range []string{"module-value 7 ", "module type keys bytes ", "ReJSON-RL 2 ", "MBbloom-- 1 ", "TDIS-TYPE 1 "} {
+		if err != nil || !strings.Contains(report, row) {
+			t.Errorf("%v: no %q in\n%s", err, row, out)
+		}
 	}
 }

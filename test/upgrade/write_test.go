@@ -7,17 +7,17 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"testing"
+	"time"
 
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
 
-var (
-	writeTo      = flag.String("write", "", "directory for what the binary KVORUM_SERVER stores and offers")
-	releasedTree = flag.String("tree", "", "with -write: the source tree of that binary; without it, only data files are written")
-)
+var writeTo = flag.String("write", "", "directory for what the binary KVORUM_SERVER stores")
+
+// waitForEnd is how long a process may take to end.
+const waitForEnd = time.Minute
 
 // TestWrite writes the directory of a released version; see the package doc. `make arm64-test` uses it for each architecture.
 func TestWrite(t *testing.T) {
@@ -44,11 +44,6 @@ func TestWrite(t *testing.T) {
 	lines, _ = writeAOF(t, "no", filepath.Join(*writeTo, "commands", "appendonlydir"))
 	addSection("commands/appendonlydir", lines)
 	must(t, os.WriteFile(filepath.Join(*writeTo, "data.txt"), expected.Bytes(), 0o644))
-	if *releasedTree != "" {
-		api := strings.Join(goAPI(t, *releasedTree), "\n") + "\n"
-		must(t, os.WriteFile(filepath.Join(*writeTo, "api.txt"), []byte(api), 0o644))
-		must(t, os.WriteFile(filepath.Join(*writeTo, "surface.txt"), surface(t), 0o644))
-	}
 }
 
 // writeDump lets the server save an RDB file in a version of the format.
