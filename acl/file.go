@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kvorum/base/quote"
+	"kvorum/config"
 )
 
 // Users stand in lines of the configuration, or in a file of their own. Both have the form of ACL
@@ -79,8 +80,12 @@ func (us *Users) Load(file string, text []byte, other string) (lost bool, err er
 	loaded := make(map[string]*Rules)
 	var mistakes strings.Builder
 	number := 0
-	for line := range strings.SplitSeq(string(text), "\n") {
+	for line := range strings.SplitSeq(string(config.Decode(text)), "\n") {
 		number++
+		if problem := config.CheckLine(line); problem != "" {
+			fmt.Fprintf(&mistakes, "%s:%d: %s. ", file, number, problem)
+			break
+		}
 		line = strings.Trim(line, " \t\r\n")
 		if line == "" || line[0] == '#' {
 			continue
@@ -143,7 +148,6 @@ func (r *Rules) applyLine(cs *Commands, words []string, allChannels bool, place 
 		if mistakes.Len() > mistakesBytesMax {
 			return
 		}
-		word = strings.Trim(word, "\r\n")
 		switch err := r.apply(cs, word, allChannels); {
 		case errors.Is(err, errUnknown):
 			fmt.Fprintf(mistakes, "%sError in applying operation '%s': %s. ", place, word, err)

@@ -23,19 +23,14 @@ func TestFilesOfManyEditorsLoad(t *testing.T) {
 	const text = "# café, \"no quote\ntimeout 5\nrequirepass \"pass word\"\nmaxmemory 5mb\n"
 	want := mustLoad(t, text).Get("*")
 	for form, file := range map[string][]byte{
-		"byte-order mark":                []byte("\uFEFF" + text),
-		"byte-order marks of two files":  []byte("\uFEFF" + strings.Replace(text, "timeout", "\uFEFFtimeout", 1)),
-		"UTF-16, little endian":          inUTF16("\uFEFF"+text, binary.LittleEndian),
-		"UTF-16, big endian":             inUTF16("\uFEFF"+text, binary.BigEndian),
-		"UTF-16 without byte-order mark": inUTF16(text, binary.LittleEndian),
-		"UTF-16, big endian, without":    inUTF16(text, binary.BigEndian),
-		"UTF-16 with CR LF":              inUTF16("\uFEFF"+strings.ReplaceAll(text, "\n", "\r\n"), binary.LittleEndian),
-		"CR":                             []byte(strings.ReplaceAll(text, "\n", "\r")),
-		"CR CR LF":                       []byte(strings.ReplaceAll(text, "\n", "\r\r\n")),
-		"CR and LF mixed":                []byte(strings.Replace(text, "\n", "\r", 2)),
-		"no-break spaces":                []byte(strings.NewReplacer("timeout ", "\u00A0timeout\u00A0", "5mb", "5mb\u202F", "requirepass ", "requirepass\u3000").Replace(text)),
-		"no-break spaces of Latin-1":     []byte(strings.NewReplacer("timeout ", "\xA0timeout\xA0", "é", "\xE9").Replace(text)),
-		"zero-width space":               []byte(strings.Replace(text, "maxmemory", "\u200Bmaxmemory", 1)),
+		"byte-order mark":               []byte("\uFEFF" + text),
+		"byte-order marks of two files": []byte("\uFEFF" + strings.Replace(text, "timeout", "\uFEFFtimeout", 1)),
+		"UTF-16, little endian":         inUTF16("\uFEFF"+text, binary.LittleEndian),
+		"UTF-16, big endian":            inUTF16("\uFEFF"+text, binary.BigEndian),
+		"UTF-16 with CR LF":             inUTF16("\uFEFF"+strings.ReplaceAll(text, "\n", "\r\n"), binary.LittleEndian),
+		"Latin-1":                       []byte(strings.Replace(text, "é", "\xE9\xA0", 1)),
+		"no-break space in a comment":   []byte(strings.Replace(text, "timeout 5", "timeout 5 # five\u00A0seconds", 1)),
+		"CR CR LF":                      []byte(strings.ReplaceAll(text, "\n", "\r\r\n")),
 	} {
 		c := New(Options{Dir: "/data"})
 		if err := c.Load(CommandLine{}.Text(file, nil), Loader{}); err != nil {
@@ -50,11 +45,18 @@ func TestFilesOfManyEditorsLoad(t *testing.T) {
 // an editor.
 func TestInvisibleMistakesAreNamed(t *testing.T) {
 	for text, want := range map[string]string{
-		"hz 5\n\x00\x00\x00":  "config: line 2: The line has a zero byte: ",
-		"hz 5\x00":            "config: line 1: The line has a zero byte: ",
-		"\n\x1b[32mtimeout 5": `config: line 2: The line has the control character \x1b, `,
-		"hz \uFFFD5":          "config: line 1: The line has the character U+FFFD, ",
-		"max\u2011clients 5":  "config: line 1: Bad directive or wrong number of arguments: its name has the character U+2011 ",
+		"hz 5\n\x00\x00\x00":                          "config: line 2: The line has a zero byte: ",
+		"hz 5\x00":                                    "config: line 1: The line has a zero byte: ",
+		"\n\x1b[32mtimeout 5":                         `config: line 2: The line has the control character \x1b, `,
+		"#\x00\n\x00h\x00z\x00":                       "config: line 2: The line has a zero byte: the file is damaged, or is UTF-16 without",
+		"# shop\rrequirepass a\r":                     "config: line 1: The line has a carriage return ",
+		"hz 5 # don't\rport 1":                        "config: line 1: The line has a carriage return ",
+		"requirepass a\u00A0":                         "config: line 1: The line has a no-break space or a similar character (U+00A0)",
+		"requirepass a\xA0":                           `config: line 1: The line has a no-break space or a similar character (\xa0)`,
+		"\u200Bhz 5":                                  "config: line 1: The line has a no-break space or a similar character (U+200B)",
+		"sentinel auth-pass m a\u3000":                "config: line 1: The line has a no-break space or a similar character (U+3000)",
+		"hz \uFFFD5":                                  "config: line 1: The line has the character U+FFFD, ",
+		"max\u2011clients 5":                          "config: line 1: Bad directive or wrong number of arguments: its name has the character U+2011 ",
 		string(Decode([]byte("\xFF\xFEh\x00z\x005"))): "config: line 1: The line has the character U+FFFD, ",
 	} {
 		if err := New(Options{}).Load([]byte(text), Loader{}); err == nil || !strings.HasPrefix(err.Error(), want) {
@@ -68,12 +70,12 @@ func TestInvisibleMistakesAreNamed(t *testing.T) {
 func TestTextInQuotesStays(t *testing.T) {
 	var warnings []string
 	c := New(Options{Warn: func(s string) { warnings = append(warnings, s) }})
-	text := "requirepass \"a\u00A0\\\"\u00A0b\"\nmasterauth 'a\u00A0\\'\u00A0b'\nhz 7\ndbfilename caf\xe9\nmasteruser \u201Cx\u201D"
+	text := "requirepass \"a\u00A0\\\"\u00A0b\"\nmasterauth 'a\u00A0\\'\u00A0\rb'\nhz 7\ndbfilename caf\xe9\xa0\nmasteruser \u201Cx\u201D"
 	if err := c.Load([]byte(text), Loader{}); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{
-		"requirepass": "a\u00A0\"\u00A0b", "masterauth": "a\u00A0'\u00A0b", "dbfilename": "caf\xe9", "masteruser": "\u201Cx\u201D",
+		"requirepass": "a\u00A0\"\u00A0b", "masterauth": "a\u00A0'\u00A0\rb", "dbfilename": "caf\xe9\xa0", "masteruser": "\u201Cx\u201D",
 	} {
 		if have := c.String(name); have != want {
 			t.Errorf("%s is %q, want %q", name, have, want)
@@ -88,12 +90,11 @@ func TestTextInQuotesStays(t *testing.T) {
 // CONFIG REWRITE keeps every comment and every line of a file in another encoding,
 // and the new file loads.
 func TestRewriteKeepsWhatEditorsWrote(t *testing.T) {
-	const text = "# café – don't\u00A0touch\n\u00A0# second\n\nrename-command\u00A0FLUSHALL \"\"\ntimeout\u00A05\n"
-	const want = "# café – don't\u00A0touch\n\u00A0# second\n\nrename-command\u00A0FLUSHALL \"\"\ntimeout 7\n"
+	const text = "# café – don't\u00A0touch\n\nrename-command FLUSHALL \"\" # nor\u00A0this\ntimeout 5\n"
+	const want = "# café – don't\u00A0touch\n\nrename-command FLUSHALL \"\" # nor\u00A0this\ntimeout 7\n"
 	for form, file := range map[string][]byte{
 		"byte-order mark": []byte("\uFEFF" + text),
 		"UTF-16":          inUTF16("\uFEFF"+text, binary.LittleEndian),
-		"CR":              []byte(strings.ReplaceAll(text, "\n", "\r")),
 		"CR LF":           []byte(strings.ReplaceAll(text, "\n", "\r\n")),
 	} {
 		c := mustLoad(t, "timeout 7")
@@ -101,5 +102,17 @@ func TestRewriteKeepsWhatEditorsWrote(t *testing.T) {
 		if !strings.HasPrefix(have, want) || strings.Contains(have, "???") {
 			t.Errorf("%s: the file is\n%s", form, have)
 		}
+	}
+}
+
+// The file may have been edited since the start. Earlier Sentinels, and those of Redis, have written values without quotes.
+func TestRewrittenFilesLoad(t *testing.T) {
+	const unquoted = "sentinel auth-pass m a\u00A0"
+	old := "# shop\rhz 5\rhz 6\nh\x00z\x00\nhz\u00A07\n" + rewriteSignature + "\n" + unquoted
+	var lines []string
+	loader := Loader{Sentinel: true, Extra: func(l Line) error { lines = append(lines, strings.Join(l.Args, " ")); return nil }}
+	err := New(Options{}).Load(mustLoad(t, "").Rewrite([]byte(old), RewriteOptions{Sentinel: true}), loader)
+	if err != nil || !slices.Equal(lines, []string{unquoted}) {
+		t.Errorf("%q, %v", lines, err)
 	}
 }

@@ -111,16 +111,16 @@ func (c *Config) checkLoaded() error {
 }
 
 func (c *Config) loadText(text string, l *Loader, depth int) error {
-	number := 0
-	for line := range strings.SplitSeq(text, "\n") {
+	number, rewritten := 0, strings.Contains(text, rewriteSignature)
+	for raw := range strings.SplitSeq(text, "\n") {
 		number++
-		plain, problem := plainLine(line)
-		line = strings.Trim(plain, " \t\r\n")
+		line, problem, doubt := checkFileLine(raw, rewritten)
+		if problem != "" {
+			shown, _, _ := strings.Cut(line, "\r") // the rest would overwrite it at a terminal
+			return &LoadError{Line: number, Text: shown, Problem: problem}
+		}
 		if line == "" || line[0] == '#' {
 			continue
-		}
-		if problem != "" {
-			return &LoadError{Line: number, Text: line, Problem: problem}
 		}
 		problem, err := c.loadLine(Line{Number: number, Text: line, Included: depth > 0}, l, depth)
 		if directive, commented := cutComment(line); problem != "" && err == nil && commented {
@@ -136,7 +136,7 @@ func (c *Config) loadText(text string, l *Loader, depth int) error {
 		if problem != "" {
 			return &LoadError{Line: number, Text: line, Problem: problem}
 		}
-		if doubt := doubtfulText(line); doubt != "" {
+		if doubt != "" {
 			name, _, _ := strings.Cut(line, " ")
 			c.warn(fmt.Sprintf("Line %d of the configuration, %s, %s", number, name, doubt))
 		}

@@ -112,7 +112,7 @@ func (c *Config) rewriteLines(d *Directive, v, def value) (lines []string, force
 }
 
 // addressText joins the words of bind or replicaof. A word with a byte outside of printable ASCII stands in quotes: without
-// them Load might refuse the byte, or take it for a space.
+// them Load might refuse the byte.
 func addressText(words []string) string {
 	written := slices.Clone(words)
 	for i, word := range words {
@@ -169,20 +169,20 @@ func newRewriter(old []byte, opt RewriteOptions) *rewriter {
 	if len(old) == 0 {
 		return r
 	}
-	for line := range strings.SplitSeq(string(Decode(old)), "\n") {
-		line = strings.Trim(line, "\r\n\t ")
-		plain, problem := plainLine(line) // the line itself stays as its writer has it
-		plain = strings.Trim(plain, "\r\n\t ")
-		if plain == "" || plain[0] == '#' {
+	text := string(Decode(old))
+	rewritten := strings.Contains(text, rewriteSignature)
+	for raw := range strings.SplitSeq(text, "\n") {
+		line, problem, _ := checkFileLine(raw, rewritten)
+		if problem == "" && (line == "" || line[0] == '#') {
 			if line == rewriteSignature {
 				r.needSignature = false
 			}
 			r.lines = append(r.lines, line)
 			continue
 		}
-		option, ok := lineOption(plain, opt.Sentinel)
+		option, ok := lineOption(line, opt.Sentinel)
 		if !ok || problem != "" {
-			r.lines = append(r.lines, "# ??? "+line)
+			r.lines = append(r.lines, "# ??? "+strings.ReplaceAll(line, "\r", "\n# ??? "))
 			continue
 		}
 		r.at[option] = append(r.at[option], len(r.lines))
@@ -252,9 +252,6 @@ func (r *rewriter) text() []byte {
 		}
 		empty = line == ""
 		b = append(append(b, line...), '\n')
-	}
-	if utf16Order(b) != nil { // Decode would take a zero byte in a comment at the very beginning for a sign of UTF-16
-		return append([]byte{'\n'}, b...)
 	}
 	return b
 }

@@ -76,7 +76,7 @@ func (s *Server) LoadUsers() (lost bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("Error loading ACLs, opening file '%s': %s", file, logx.Reason(err))
 	}
-	return s.eng.Users.Load(file, config.Decode(text), password)
+	return s.eng.Users.Load(file, text, password)
 }
 
 // SaveUsers implements command.UserHost.

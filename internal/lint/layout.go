@@ -112,6 +112,7 @@ var dependencies = map[string]string{
 	"golang.org/x/crypto":                "docs/design/tls.md",
 	"golang.org/x/sys":                   "docs/design/line-editing.md",
 	"golang.org/x/term":                  "docs/design/line-editing.md",
+	"golang.org/x/text":                  "docs/design/yaml.md",
 }
 
 // find returns the place in the layout of the layer that a package belongs to, or -1 if it has none.

@@ -53,7 +53,7 @@ func TestGlobPaths(t *testing.T) {
 func TestIncludedFilesOfManyEditors(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"1.conf": "\xFF\xFEh\x00z\x00 \x001\x00", "2.conf": "\uFEFFhz 2", "3.conf": "hz 3\rhz 4\r", "4.conf": "hz 5\r\n",
+		"1.conf": "\xFF\xFEh\x00z\x00 \x001\x00", "2.conf": "\uFEFFhz 2", "3.conf": "hz 3\r\nhz 4", "4.conf": "hz 5\r\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

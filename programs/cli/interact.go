@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"kvorum/base/quote"
 	"kvorum/client"
@@ -24,7 +24,7 @@ import (
 
 // lines is where commands come from.
 type lines interface {
-	// Line returns the next line without its end. Errors: io.EOF, edit.ErrInterrupt.
+	// Line returns the next line without its end. Errors: io.EOF, edit.ErrInterrupt, badInput.
 	Line(prompt string) (string, error)
 	// Ready returns a channel that is closed when there is input.
 	Ready() <-chan struct{}
@@ -36,46 +36,35 @@ type lines interface {
 type piped struct {
 	*edit.Input
 	prompt func(string) error // shows a prompt
-	begun  bool               // a line has been read
+	number int                // of the last line
 }
 
 func (p *piped) Line(prompt string) (string, error) {
 	if err := p.prompt(prompt); err != nil {
 		return "", err
 	}
-	if !p.begun {
-		p.begun = true
-		if err := p.begin(); err != nil {
-			return "", err
-		}
+	p.number++
+	if p.number == 1 && p.mayHaveMark() {
+		p.Reader = bufio.NewReader(config.NewDecoder(p.Reader))
 	}
 	line, err := p.ReadString('\n')
+	if problem := config.CheckLine(config.Unquoted(line)); problem != "" {
+		return "", badInput{fmt.Errorf("standard input, line %d: %s", p.number, problem)}
+	}
 	if err == io.EOF && line != "" {
 		err = nil
 	}
 	return strings.TrimSuffix(line, "\n"), err
 }
 
-// begin removes what an editor has put before the text of a file: a byte-order mark. A file in UTF-16 is read
-// as a whole and converted.
-func (p *piped) begin() error {
-	start, _ := p.Peek(2) // an error comes again with the next read
-	switch {
-	case len(start) < 2:
-		return nil
-	case start[0] == 0xEF && start[1] == 0xBB:
-		if start, _ = p.Peek(3); len(start) == 3 && start[2] == 0xBF {
-			_, _ = p.Discard(3) // these bytes are in the buffer
-		}
-	case start[0] == 0xFF && start[1] == 0xFE, start[0] == 0xFE && start[1] == 0xFF, start[0] == 0, start[1] == 0:
-		text, err := io.ReadAll(p.Reader)
-		if err != nil {
-			return err
-		}
-		p.Reader = bufio.NewReader(bytes.NewReader(config.Decode(text)))
-	}
-	return nil
+// mayHaveMark spares other input the decoder, which waits for three bytes, and has a buffer that Ready does not see.
+func (p *piped) mayHaveMark() bool {
+	first, _ := p.Peek(1) // an error comes again with the next read
+	return len(first) == 1 && first[0] >= utf8.RuneSelf
 }
+
+// badInput is the error of a line that would be misread.
+type badInput struct{ error }
 
 // interact reads commands until the input ends.
 func (p *program) interact() int {
@@ -85,6 +74,9 @@ func (p *program) interact() int {
 		fmt.Fprintln(p.errOut, err)
 	}
 	s.converse()
+	if s.badInput {
+		return 1
+	}
 	return 0
 }
 
@@ -187,6 +179,10 @@ func (t *typist) loop() {
 			continue
 		case errors.Is(err, edit.ErrInterrupt) && line != "":
 			continue // COMPAT: cli-interrupt: Ctrl-C clears a line and does not end the program
+		case errors.As(err, new(badInput)):
+			fmt.Fprintln(t.errOut, err)
+			t.badInput = true
+			return
 		case err != nil:
 			return
 		}

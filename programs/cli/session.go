@@ -23,6 +23,7 @@ type session struct {
 	gone       chan struct{}  // closed when nobody reads incoming any more
 	interrupts chan os.Signal // Ctrl-C; nil unless a person types commands
 	typed      bool           // commands come from lines, not from the command line
+	badInput   bool           // a line was refused, and the rest not read
 
 	db            int // selected database
 	wanted        int // database to select as soon as the server allows it

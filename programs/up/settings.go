@@ -33,8 +33,8 @@ func newMark() string { return "kvorum-up-" + rand.Text() }
 
 // wordsOf returns the words of a configuration line, with the directive's name in lower case. There are at least two, which may be empty.
 func wordsOf(line string) []string {
-	words, _ := quote.Words(strings.TrimSpace(line)) // the server reports unbalanced quotes
-	if len(words) < 2 {
+	words, _ := quote.Words(line) // the server reports unbalanced quotes, and what CheckLine finds
+	if len(words) < 2 || config.CheckLine(config.Unquoted(line)) != "" {
 		return []string{"", ""}
 	}
 	words[0] = strings.ToLower(words[0])

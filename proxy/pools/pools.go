@@ -168,8 +168,8 @@ func (e *Error) Error() string {
 // FileBytesMax is the size limit of a proxy's configuration file, in YAML or TOML. It leaves room for 100 000 servers.
 const FileBytesMax = 4 << 20
 
-// Read returns the pools of a file, in the order of the file. The file may be in UTF-8 or UTF-16,
-// with line ends of any kind. An error is an [*Error].
+// Read returns the pools of a file, in the order of the file. The file is in UTF-8, or has a byte-order mark.
+// An error is an [*Error].
 func Read(file []byte) ([]Pool, error) {
 	entries, err := parse(config.Decode(file))
 	if err != nil {

@@ -107,7 +107,7 @@ var files = []struct {
 	// Forms of YAML.
 	{text: "? a\n: listen: >-\n    127.0.0.1:1\n  servers:\n  - 127.0.0.1:6379:1\n    name # comment\n"},
 	{text: strings.ReplaceAll(onePool, "\n", "\r\n")},
-	{text: strings.ReplaceAll(onePool, "\n", "\r")},
+	{text: strings.ReplaceAll(onePool, "\n", "\r"), problem: "line 1: The line has a carriage return", verdict: strict},
 	{text: "\uFEFF" + onePool},
 	{text: "a:\n  listen: '127.0.0.1:1'#comment\n  servers:\n  - 127.0.0.1:6379:1 \"é\"#1\n"},
 	{text: "redis: true\nredis_auth: \"\u00e9\u4e16\"#comment"},

@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
+
+	"kvorum/config"
 )
 
 // entry is a pool as text.
@@ -34,6 +36,9 @@ type setting struct {
 func parse(text []byte) ([]entry, error) {
 	lines := strings.Split(string(text), "\n")
 	for i, line := range lines {
+		if problem := config.CheckLine(line); problem != "" {
+			return nil, &Error{i + 1, problem}
+		}
 		if !utf8.ValidString(line) {
 			return nil, &Error{i + 1, "the line is not in UTF-8: save the file with this encoding"}
 		}

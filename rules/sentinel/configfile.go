@@ -432,11 +432,13 @@ func appendWord(line []byte, value string) []byte {
 	if value != "" && strings.Trim(value, plainChars) == "" { // nearly all values: 400 masters may have 10,000 lines
 		return append(line, value...)
 	}
-	if words, ok := quote.Words(value); ok && len(words) == 1 && words[0] == value {
+	if words, ok := quote.Words(value); ok && len(words) == 1 && words[0] == value && !strings.ContainsFunc(value, needsEscape) {
 		return append(line, value...)
 	}
 	return quote.Append(line, value)
 }
+
+func needsEscape(c rune) bool { return c < ' ' || c > '~' }
 
 func yesOrNo(to *bool, value, problem string) error {
 	switch strings.ToLower(value) {

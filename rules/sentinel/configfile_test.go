@@ -161,6 +161,7 @@ func TestLinesAreRefused(t *testing.T) {
 func FuzzValuesComeBack(f *testing.F) {
 	f.Add("m1", "two words", "GET")
 	f.Add("#", "\"", "'\x00\n")
+	f.Add("m", "a\u00A0", "\x1b")
 	f.Add("ä", "\\x41", " ")
 	f.Fuzz(func(t *testing.T, name, password, command string) {
 		m := New("", Settings{}, 1)
@@ -170,7 +171,8 @@ func FuzzValuesComeBack(f *testing.F) {
 		}
 		_ = m.Set(1, name, []string{"auth-pass", password, "rename-command", command, "x" + password}) // an empty name is refused
 		before := written(m)
-		if after := written(load(t, before...)); !slices.Equal(before, after) {
+		isRefused := func(line string) bool { return config.CheckDirective(line) != "" }
+		if after := written(load(t, before...)); !slices.Equal(before, after) || slices.ContainsFunc(before, isRefused) {
 			t.Errorf("have\n%q\nwant\n%q", after, before)
 		}
 	})

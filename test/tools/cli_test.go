@@ -178,11 +178,17 @@ func TestClientReadsFilesOfEditors(t *testing.T) {
 	}
 	for name, stdin := range map[string]string{
 		"UTF-8": lines, "UTF-8 with a byte-order mark": "\uFEFF" + lines, "UTF-16LE": wide(binary.LittleEndian, "\uFEFF"+lines),
-		"UTF-16BE": wide(binary.BigEndian, "\uFEFF"+lines), "UTF-16LE without a mark": wide(binary.LittleEndian, lines),
+		"UTF-16BE": wide(binary.BigEndian, "\uFEFF"+lines), "CR in quotes": "SET a \"\r\"\nECHO Zoë\n",
 	} {
 		c := call{name: "redis-cli", ours: true, stdin: stdin, args: []string{"-s", sock}}
 		if have := c.run(t); have.out != "OK\nZoë\n" || have.err != "" {
 			t.Errorf("%s: it prints %q %q", name, have.out, have.err)
+		}
+	}
+	for stdin, cause := range map[string]string{wide(binary.LittleEndian, lines): "zero byte", "DEL a\rGET name\r": "carriage return"} {
+		c := call{name: "redis-cli", ours: true, stdin: stdin, args: []string{"-s", sock}}
+		if have := c.run(t); have.out != "" || have.status != 1 || !strings.Contains(have.err, "line 1: The line has a "+cause) {
+			t.Errorf("%q: %+v", stdin, have)
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode"
 
 	"kvorum/base/logx"
 	"kvorum/base/quote"
@@ -69,7 +68,7 @@ func ReadFile(path string) (Connection, error) {
 	}
 	var o Options
 	for i, line := range strings.Split(string(config.Decode(text)), "\n") {
-		err := o.readLine(strings.TrimSpace(line), dir)
+		err := o.readLine(strings.Trim(line, " \t\r\v\f"), dir)
 		if err != nil {
 			return Connection{}, fmt.Errorf("connection file %s, line %d: %w", path, i+1, err)
 		}
@@ -83,6 +82,9 @@ func ReadFile(path string) (Connection, error) {
 
 // readLine applies a line of a file in the directory dir.
 func (o *Options) readLine(line, dir string) error {
+	if problem := config.CheckDirective(line); problem != "" {
+		return errors.New(problem)
+	}
 	if line == "" || line[0] == '#' {
 		return nil
 	}
@@ -94,7 +96,7 @@ func (o *Options) readLine(line, dir string) error {
 	} else if name != "address" && name != "proxy" {
 		return unknownName()
 	}
-	value, ok := readValue(strings.TrimSpace(line[len(first):]), f.isSecret())
+	value, ok := readValue(line[len(first):], f.isSecret())
 	switch {
 	case !ok:
 		return fmt.Errorf("%s takes one value. Put it in quotes if it has spaces, and a comment on a line of its own", name)
@@ -121,9 +123,6 @@ func (o *Options) readLine(line, dir string) error {
 
 // readValue returns the one word of a text. A comment may follow it, except after a password, of which the # may be a part.
 func readValue(text string, secret bool) (value string, ok bool) {
-	if strings.ContainsFunc(text, func(c rune) bool { return c < ' ' && !unicode.IsSpace(c) }) {
-		return "", false
-	}
 	words, ok := quote.Words(text)
 	commented := len(words) > 1 && strings.HasPrefix(words[1], "#") && !secret
 	if !ok || len(words) != 1 && !commented {

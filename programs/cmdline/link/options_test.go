@@ -25,7 +25,7 @@ func TestAWrittenFileIsReadBack(t *testing.T) {
 	want := Connection{Addresses: []string{"a:1", "[::1]:2", "/run/k.sock"}, User: "admin", Password: "#it's \"a\"\n\xff", MasterName: "shop",
 		SentinelUser: "watch", SentinelPassword: "x", TLS: true, Certs: certs.Tool{CAFile: "tls/ca.crt", KeyFile: "/etc/my key"}}
 	text := want.Text()
-	for _, text := range []string{text, "\uFEFF# a comment\r\n\r\n" + strings.ReplaceAll(text, "\n", " \r\n"), text + "USER\u00a0'admin' # again"} {
+	for _, text := range []string{text, "\uFEFF# a comment\r\n\r\n" + strings.ReplaceAll(text, "\n", " \r\n"), text + "USER\t'admin' # again"} {
 		path := fileWith(t, text)
 		want.Certs.CAFile = filepath.Join(filepath.Dir(path), "tls/ca.crt")
 		if have, err := ReadFile(path); err != nil || !reflect.DeepEqual(have, want) {
@@ -41,6 +41,8 @@ func TestWrongFilesAreRefusedWithoutTheirPasswords(t *testing.T) {
 		"password my #secret":                    "one value",
 		"password \"secret":                      "one value",
 		"":                                       "is empty",
+		"user a\npassword secret\u00a0":          "line 2: The line has a no-break space",
+		"# shop\rpassword secret\r":              "line 1: The line has a carriage return",
 		"tls true":                               "yes or no",
 		"cacert ca.crt":                          "tls yes",
 		"proxy a":                                "must be HOST:PORT",

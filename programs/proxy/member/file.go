@@ -129,6 +129,11 @@ func (o *Overrides) Read(text []byte) (*File, error) {
 	if strings.Count(source, "[")+strings.Count(source, "{")+strings.Count(source, ".") > nestingMax {
 		return nil, fmt.Errorf("the file has more than %d brackets and dots: it is no proxy.toml", nestingMax)
 	}
+	for i, line := range strings.Split(source, "\n") {
+		if problem := config.CheckLine(line); problem != "" {
+			return nil, fmt.Errorf("line %d: %s", i+1, problem)
+		}
+	}
 	found, err := toml.Decode(source, f)
 	if err != nil {
 		return nil, errors.New(strings.TrimPrefix(err.Error(), "toml: "))
