@@ -201,6 +201,7 @@ func TestDamagedFileChangesNothing(t *testing.T) {
 		"#comment\nuser a on # none": "F:2: The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters. ",
 		"user a on alldbs (alldbs)\nuser b on (+get DB=3,)\nuser c db=-1": "F:2: Syntax error. F:3: The provided database ID is out of range. ",
 		"\uFEFF# shop\r\n# all\ruser default off\r":                       "F:2: The line has a carriage return (CR) without a line feed. Save the file with the line ends LF or CRLF. ",
+		"user a on\u00A0nopass\nuser b ~b\u00A0*":                         "F:1: Syntax error. F:1 has a no-break space, which does not divide words. ",
 		"user a on (+get ~x\nuser b":                                      "F:1: Unmatched parenthesis in selector definition. ",
 	} {
 		_, err := us.Load("F", []byte(text), "")

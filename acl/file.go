@@ -94,7 +94,7 @@ func (us *Users) Load(file string, text []byte, other string) (lost bool, err er
 			fmt.Fprintf(&mistakes, "Too many errors: the file was not checked from line %d on. ", number)
 			break
 		}
-		words := fileWords(line)
+		words, before := fileWords(line), mistakes.Len()
 		switch {
 		case words[0] != "user" || len(words) < 2:
 			fmt.Fprintf(&mistakes, "%s:%d should start with user keyword followed by the username. ", file, number)
@@ -106,6 +106,9 @@ func (us *Users) Load(file string, text []byte, other string) (lost bool, err er
 			r := newRules(us.Commands, all)
 			r.applyLine(us.Commands, words[2:], all, fmt.Sprintf("%s:%d: ", file, number), &mistakes)
 			loaded[words[1]] = r
+		}
+		if mistakes.Len() > before && strings.Contains(line, "\u00A0") { // names and patterns may have one, and ACL SAVE cannot quote it
+			fmt.Fprintf(&mistakes, "%s:%d has a no-break space, which does not divide words. ", file, number)
 		}
 	}
 	if mistakes.Len() > 0 {
