@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kvorum/base/quote"
+	"kvorum/config"
 )
 
 // Users stand in lines of the configuration, or in a file of their own. Both have the form of ACL
@@ -79,8 +80,12 @@ func (us *Users) Load(file string, text []byte, other string) (lost bool, err er
 	loaded := make(map[string]*Rules)
 	var mistakes strings.Builder
 	number := 0
-	for line := range strings.SplitSeq(string(text), "\n") {
+	for line := range strings.SplitSeq(string(config.Decode(text)), "\n") {
 		number++
+		if problem := config.CheckLine(line); problem != "" {
+			fmt.Fprintf(&mistakes, "%s:%d: %s. ", file, number, problem)
+			break
+		}
 		line = strings.Trim(line, " \t\r\n")
 		if line == "" || line[0] == '#' {
 			continue
@@ -89,7 +94,7 @@ func (us *Users) Load(file string, text []byte, other string) (lost bool, err er
 			fmt.Fprintf(&mistakes, "Too many errors: the file was not checked from line %d on. ", number)
 			break
 		}
-		words := fileWords(line)
+		words, before := fileWords(line), mistakes.Len()
 		switch {
 		case words[0] != "user" || len(words) < 2:
 			fmt.Fprintf(&mistakes, "%s:%d should start with user keyword followed by the username. ", file, number)
@@ -101,6 +106,9 @@ func (us *Users) Load(file string, text []byte, other string) (lost bool, err er
 			r := newRules(us.Commands, all)
 			r.applyLine(us.Commands, words[2:], all, fmt.Sprintf("%s:%d: ", file, number), &mistakes)
 			loaded[words[1]] = r
+		}
+		if mistakes.Len() > before && strings.Contains(line, "\u00A0") { // names and patterns may have one, and ACL SAVE cannot quote it
+			fmt.Fprintf(&mistakes, "%s:%d has a no-break space, which does not divide words. ", file, number)
 		}
 	}
 	if mistakes.Len() > 0 {
@@ -143,7 +151,6 @@ func (r *Rules) applyLine(cs *Commands, words []string, allChannels bool, place 
 		if mistakes.Len() > mistakesBytesMax {
 			return
 		}
-		word = strings.Trim(word, "\r\n")
 		switch err := r.apply(cs, word, allChannels); {
 		case errors.Is(err, errUnknown):
 			fmt.Fprintf(mistakes, "%sError in applying operation '%s': %s. ", place, word, err)
