@@ -1,9 +1,11 @@
 package client
 
 import (
+	"maps"
 	"strconv"
 	"strings"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/resp"
 )
 
@@ -11,25 +13,10 @@ import (
 type Info map[string]string
 
 // ParseInfo reads the lines NAME:VALUE of INFO, or of CLUSTER INFO.
-func ParseInfo(text string) Info {
-	f := Info{}
-	for line := range strings.Lines(text) {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
-			f[name] = value
-		}
-	}
-	return f
-}
+func ParseInfo(text string) Info { return maps.Collect(nodeinfo.Fields(text)) }
 
 // Pairs reads a value of INFO such as ip=10.0.0.1,port=6379.
-func Pairs(value string) Info {
-	f := Info{}
-	for pair := range strings.SplitSeq(value, ",") {
-		name, v, _ := strings.Cut(pair, "=")
-		f[name] = v
-	}
-	return f
-}
+func Pairs(value string) Info { return nodeinfo.Pairs(value) }
 
 // ClientFields returns the fields of a line of CLIENT LIST.
 func ClientFields(line string) Info {

@@ -13,15 +13,8 @@ import (
 func (p *Page) AddInfo(text string, databases int) {
 	info := map[string]string{}
 	var names []string
-	for line := range strings.Lines(text) {
-		line = strings.TrimRight(line, "\r\n")
-		name, value, ok := strings.Cut(line, ":")
-		if at := strings.LastIndex(line, ":count="); at >= 0 && strings.HasPrefix(line, "errorstat_") {
-			name, value = line[:at], line[at+1:] // scripts choose the codes of their errors, colons and all
-		}
-		if ok {
-			info[name], names = value, append(names, name)
-		}
+	for name, value := range nodeinfo.Fields(text) {
+		info[name], names = value, append(names, name)
 	}
 	p.addIdentity(info)
 	if info["site_role"] != "" {
@@ -85,24 +78,24 @@ func (p *Page) addField(info map[string]string, name string) {
 	} else if strings.HasPrefix(name, "cluster_") {
 		p.Add(Gauge, "redis_"+strings.ReplaceAll(name, "-", "_"), "The field "+name+" of INFO or CLUSTER INFO.", number(value))
 	} else if command, ok := strings.CutPrefix(name, "cmdstat_"); ok {
-		p.addCommand(command, parts(value), info["latency_percentiles_usec_"+command])
+		p.addCommand(command, nodeinfo.Pairs(value), info["latency_percentiles_usec_"+command])
 	} else if code, ok := strings.CutPrefix(name, "errorstat_"); ok {
-		p.Add(Counter, "redis_errors_total", "Error replies by their first word.", number(parts(value)["count"]), "err", code)
+		p.Add(Counter, "redis_errors_total", "Error replies by their first word.", number(nodeinfo.Pairs(value)["count"]), "err", code)
 	} else if isNumbered(name, "replica_lag") {
-		replica := parts(value)
+		replica := nodeinfo.Pairs(value)
 		p.Add(Gauge, "kvorum_replica_lag_seconds", "Age of the oldest write that a replica has not acknowledged.", number(replica["seconds"]),
 			"slave_ip", replica["ip"], "slave_port", replica["port"])
 	} else if isNumbered(name, "db") {
-		db := parts(value)
+		db := nodeinfo.Pairs(value)
 		p.addKeys(name, number(db["keys"]), number(db["expires"]))
 		p.Add(Gauge, "redis_db_avg_ttl_seconds", "Average time to live of the keys that have one.", number(db["avg_ttl"])/perMs, "db", name)
 	} else if isNumbered(name, "slave") {
-		replica := parts(value)
+		replica := nodeinfo.Pairs(value)
 		labels := []string{"slave_ip", replica["ip"], "slave_port", replica["port"], "slave_state", replica["state"]}
 		p.Add(Gauge, "redis_connected_slave_offset_bytes", "Offset that a replica has acknowledged.", number(replica["offset"]), labels...)
 		p.Add(Gauge, "redis_connected_slave_lag_seconds", "Time since the last acknowledgement of a replica.", number(replica["lag"]), labels...)
 	} else if isNumbered(name, "master") {
-		master := parts(value)
+		master := nodeinfo.Pairs(value)
 		labels := []string{"master_address", master["address"], "master_name", master["name"]}
 		p.Add(Gauge, "redis_sentinel_master_status", "1 while the master answers.", OneIf(master["status"] == "ok"), with(labels, "master_status", master["status"])...)
 		p.Add(Gauge, "redis_sentinel_master_slaves", "Replicas that the Sentinel knows.", number(master["slaves"]), labels...)
@@ -145,16 +138,6 @@ func (p *Page) addCommand(command string, stats map[string]string, percentiles s
 func isNumbered(name, word string) bool {
 	digits, ok := strings.CutPrefix(name, word)
 	return ok && digits != "" && strings.Trim(digits, "0123456789") == ""
-}
-
-// parts returns the parts of a value such as keys=1,expires=0 by their names.
-func parts(value string) map[string]string {
-	all := map[string]string{}
-	for part := range strings.SplitSeq(value, ",") {
-		name, text, _ := strings.Cut(part, "=")
-		all[name] = text
-	}
-	return all
 }
 
 // number returns the value of a field: a number, 1 for ok and holds, and 0 for any other word, such as err or fail.

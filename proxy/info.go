@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvorum/base/ascii"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/proxy/backend"
@@ -79,19 +80,17 @@ func addValues(a, b string) string {
 }
 
 // addInfo adds the text of a master's INFO to the sections.
-func addInfo(all []*section, text string) []*section {
-	var s *section
-	for line := range strings.Lines(text) {
-		line = strings.TrimRight(line, "\r\n")
-		if title, ok := strings.CutPrefix(line, "# "); ok {
-			if s = sectionOf(all, title); s == nil {
-				s = newSection(title)
-				all = append(all, s)
-			}
-		} else if name, value, ok := strings.Cut(line, ":"); ok && s != nil {
+func addInfo(all []*section, info string) []*section {
+	for title, text := range nodeinfo.Sections(info) {
+		s := sectionOf(all, title)
+		if s == nil {
+			s = newSection(title)
+			all = append(all, s)
+		}
+		for name, value := range nodeinfo.Fields(text) {
 			if before, has := s.values[name]; !has {
 				s.set(name, value)
-			} else if summed(s.title, name) {
+			} else if summed(title, name) {
 				s.set(name, addValues(before, value))
 			}
 		}

@@ -15,7 +15,8 @@ type NoClientAuth struct {
 }
 
 func parseNoClientAuth(value string) *NoClientAuth {
-	return &NoClientAuth{Requested: valueOf(value, "requested") == "1", FormerLeftSec: number(valueOf(value, "former_expires_in_seconds"))}
+	pairs := Pairs(value)
+	return &NoClientAuth{Requested: pairs["requested"] == "1", FormerLeftSec: number(pairs["former_expires_in_seconds"])}
 }
 
 // Certificate is the period in which a certificate is valid.

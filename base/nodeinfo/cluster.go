@@ -1,6 +1,7 @@
 package nodeinfo
 
-import "strings"
+import (
+)
 
 // ClusterStatus is what a node says in CLUSTER INFO.
 type ClusterStatus struct {
@@ -24,8 +25,7 @@ func ParseCluster(text string) ClusterStatus {
 		"cluster_slots_fail": &c.SlotsFail, "cluster_known_nodes": &c.KnownNodes, "cluster_size": &c.Size,
 		"cluster_current_epoch": &c.CurrentEpoch, "cluster_my_epoch": &c.MyEpoch,
 	}
-	for line := range strings.Lines(text) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+	for name, value := range Fields(text) {
 		if field := numbers[name]; field != nil {
 			*field = number(value)
 		} else if name == "cluster_state" {

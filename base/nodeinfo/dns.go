@@ -27,8 +27,9 @@ func (s SlowDNS) String() string {
 }
 
 func parseSlowDNS(value string) SlowDNS {
+	pairs := Pairs(value)
 	return SlowDNS{
-		Names: int(number(valueOf(value, "names"))), Failing: int(number(valueOf(value, "failing"))),
-		Slowest: valueOf(value, "slowest"), LookupMs: number(valueOf(value, "lookup_ms")),
+		Names: int(number(pairs["names"])), Failing: int(number(pairs["failing"])),
+		Slowest: pairs["slowest"], LookupMs: number(pairs["lookup_ms"]),
 	}
 }

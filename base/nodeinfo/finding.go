@@ -29,5 +29,6 @@ func (f Finding) String() string {
 }
 
 func parseFinding(value string) Finding {
-	return Finding{Kind: FindingKind(valueOf(value, "kind")), At: valueOf(value, "at"), Command: valueOf(value, "command")}
+	pairs := Pairs(value)
+	return Finding{Kind: FindingKind(pairs["kind"]), At: pairs["at"], Command: pairs["command"]}
 }

@@ -15,8 +15,7 @@ const defaultPriority = 100
 func Parse(text string) Status {
 	s := Status{Link: Link{Priority: defaultPriority}}
 	var former lineage.Span
-	for line := range strings.Lines(text) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+	for name, value := range Fields(text) {
 		switch set := fields[name]; {
 		case set != nil:
 			set(&s, strings.Clone(value))
@@ -258,16 +257,6 @@ func firstValue(pairs string) string {
 	first, _, _ := strings.Cut(pairs, ",")
 	_, value, _ := strings.Cut(first, "=")
 	return value
-}
-
-// valueOf returns B of "a=A,b=B" for the name b, and "" for an absent name.
-func valueOf(pairs, name string) string {
-	for pair := range strings.SplitSeq(pairs, ",") {
-		if value, ok := strings.CutPrefix(pair, name+"="); ok {
-			return value
-		}
-	}
-	return ""
 }
 
 // number returns 0 for a text that is no number.

@@ -53,3 +53,18 @@ func TestRecoveringMasterIsNoReplica(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 }
+
+func TestSectionsAndFields(t *testing.T) {
+	const info = "# Replication\r\nmaster_host:::1\r\nempty:\r\n\r\n# Modules\r\n\r\n# Errorstats\nerrorstat_a:b:count=3\nno field\n# Keyspace"
+	var have []string
+	for title, text := range Sections(info) {
+		have = append(have, title)
+		for name, value := range Fields(text) {
+			have = append(have, name+" is "+value)
+		}
+	}
+	want := []string{"Replication", "master_host is ::1", "empty is ", "Modules", "Errorstats", "errorstat_a:b is count=3", "Keyspace"}
+	if !slices.Equal(have, want) {
+		t.Errorf("have %q, want %q", have, want)
+	}
+}

@@ -4,12 +4,14 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/internal/datadriven"
 	"kvorum/resp"
 )
@@ -116,14 +118,7 @@ func (o *oracle) call(words ...string) string {
 	return string(o.admin.read(o.t).Str)
 }
 
-func infoField(info, name string) string {
-	for _, line := range strings.Split(info, "\r\n") {
-		if v, ok := strings.CutPrefix(line, name+":"); ok {
-			return v
-		}
-	}
-	return ""
-}
+func infoField(info, name string) string { return maps.Collect(nodeinfo.Fields(info))[name] }
 
 func (o *oracle) dirty() int64 {
 	o.t.Helper()

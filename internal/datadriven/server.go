@@ -3,10 +3,13 @@ package datadriven
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"strconv"
 	"strings"
 	"time"
+
+	"kvorum/base/nodeinfo"
 )
 
 // replyTimeout is how long one reply of a server may take.
@@ -95,18 +98,11 @@ func (s *server) forgetMasters() error {
 
 // identify reads the name, the version and the kind of the server from INFO.
 func (s *server) identify(info string) {
-	field := func(name string) string {
-		for _, line := range strings.Split(info, "\r\n") {
-			if v, ok := strings.CutPrefix(line, name+":"); ok {
-				return v
-			}
-		}
-		return ""
-	}
-	s.redisVersion, s.watches = field("redis_version"), field("redis_mode") == "sentinel" || field("server_mode") == "sentinel"
+	fields := maps.Collect(nodeinfo.Fields(info))
+	s.redisVersion, s.watches = fields["redis_version"], fields["redis_mode"] == "sentinel" || fields["server_mode"] == "sentinel"
 	s.name, s.own = "redis", s.redisVersion
 	for _, name := range []string{"valkey", "kvorum"} {
-		if v := field(name + "_version"); v != "" {
+		if v := fields[name+"_version"]; v != "" {
 			s.name, s.own = name, v
 		}
 	}

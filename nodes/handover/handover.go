@@ -15,10 +15,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/client/resolve"
 	"kvorum/nodes/driver"
@@ -193,7 +193,8 @@ func (w *world) connect(a rules.Connect) rules.Event {
 		return rules.Broken{Reason: err.Error(), Refused: errors.Is(err, syscall.ECONNREFUSED)}
 	}
 	w.links[a.Link] = c
-	return rules.Connected{Link: a.Link, Ours: strings.Contains(info, "kvorum_version:"), Itself: strings.Contains(info, "run_id:"+w.RunID)}
+	status := nodeinfo.Parse(info)
+	return rules.Connected{Link: a.Link, Ours: status.Product == nodeinfo.Kvorum, Itself: status.RunID == w.RunID}
 }
 
 // ask sends a request to another server and waits for the reply.

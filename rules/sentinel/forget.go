@@ -2,9 +2,9 @@ package sentinel
 
 import (
 	"slices"
-	"strings"
 
 	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
 )
 
 // forgetAfterMs is the time for which a replica must be down before it can be forgotten.
@@ -32,7 +32,7 @@ func (w *Watch) forgetOne(listed []Address) {
 		why := ""
 		if now := w.sameServer(n); now != nil {
 			why = "#now at " + hostPort(m.shown(now.Addr), now.Addr.Port)
-		} else if m.now-down >= forgetAfterMs && w.joinedAt > n.health.lastValid && strings.Contains(n.info, "role:slave") {
+		} else if m.now-down >= forgetAfterMs && w.joinedAt > n.health.lastValid && nodeinfo.Parse(n.info).Role == nodeinfo.Replica {
 			why = "#down for a day, and another one has joined"
 		} else {
 			continue

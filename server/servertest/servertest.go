@@ -28,6 +28,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
+	"kvorum/client"
 	"kvorum/config"
 	"kvorum/resp"
 	"kvorum/server"
@@ -321,12 +322,7 @@ func (c *Conn) WantClosed() {
 // Info returns a field of INFO; "" if there is none with this name.
 func (c *Conn) Info(name string) string {
 	c.t.Helper()
-	for _, line := range strings.Split(c.Str("INFO", "everything"), "\r\n") {
-		if v, ok := strings.CutPrefix(line, name+":"); ok {
-			return v
-		}
-	}
-	return ""
+	return client.ParseInfo(c.Str("INFO", "everything"))[name]
 }
 
 // Buffer collects a log. Any goroutine may use it.

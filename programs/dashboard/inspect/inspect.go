@@ -15,6 +15,7 @@ import (
 	"kvorum/admin/reach"
 	"kvorum/admin/survey"
 	"kvorum/admin/text"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/quote"
 	"kvorum/client"
 	"kvorum/resp"
@@ -81,13 +82,12 @@ func Details(ctx context.Context, p *survey.Overview, login client.Dialer, addre
 
 func info(c *reach.Conn) (tables []*Table, err error) {
 	v, err := c.Do("INFO")
-	for line := range strings.Lines(string(v.Str)) {
-		line = strings.TrimRight(line, "\r\n")
-		if title, ok := strings.CutPrefix(line, "# "); ok {
-			tables = append(tables, &Table{Title: text.Line(title), Columns: []string{"column.field", "column.value"}})
-		} else if name, value, ok := strings.Cut(line, ":"); ok && tables != nil {
-			tables[len(tables)-1].add(name, value)
+	for title, section := range nodeinfo.Sections(string(v.Str)) {
+		t := &Table{Title: text.Line(title), Columns: []string{"column.field", "column.value"}}
+		for name, value := range nodeinfo.Fields(section) {
+			t.add(name, value)
 		}
+		tables = append(tables, t)
 	}
 	return slices.DeleteFunc(tables, func(t *Table) bool { return t.Rows == nil }), err
 }
