@@ -136,7 +136,7 @@ func (x *index) flushBursts() (list []Flush) {
 	return list
 }
 
-// FormatDuration returns a duration as ParseDuration of the command line takes it, in its largest whole unit.
+// FormatDuration returns a duration as usage.Duration reads it, in its largest whole unit.
 func FormatDuration(d time.Duration) string {
 	for _, unit := range []struct {
 		size time.Duration

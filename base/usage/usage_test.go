@@ -3,6 +3,7 @@ package usage
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 func page() *Page {
@@ -43,5 +44,40 @@ func TestManualKeepsText(t *testing.T) {
 	p := Page{Name: "x", Text: "usage: x\n  .a  b\n.c\n"}
 	if have, want := p.Manual("1"), ".nf\nusage: x\n  .a  b\n\\&.c\n.fi\n"; !strings.Contains(have, want) || strings.Contains(have, "EXAMPLES") {
 		t.Errorf("no %q in\n%s", want, have)
+	}
+}
+
+func TestDurations(t *testing.T) {
+	for want, texts := range map[time.Duration][]string{
+		0:                       {"0s", "0d"},
+		1500 * time.Microsecond: {"1.5ms", "1500us", "1500µs", "1500μs", "1ms500000ns", "0.0015s"},
+		90 * time.Minute:        {"90m", "+90m", "1h30m", "1.5h", "1.h.5h", "5400s", "1 hour 30 mins", "1.5 hrs", "89 minutes 60 seconds"},
+		36 * time.Hour:          {"1.5d", "1d12h", "1 day 12 hours"},
+		14 * Day:                {"14d", "014d", "336h", "2w", "2 weeks"},
+	} {
+		for _, text := range texts {
+			have, err := Duration(text)
+			if same, _ := Seconds(text); err != nil || have != want || same != want {
+				t.Errorf("%s is %v, or %v as seconds: %v", text, have, same, err)
+			}
+		}
+	}
+	for _, text := range []string{"", "+", "s", "-1", "-1s", "1h30", "1..5h", "6M", "1 month", "1y", "inf", "nan", "1e10", "99999w"} {
+		if have, err := Seconds(text); err == nil {
+			t.Errorf("%q is accepted as %v", text, have)
+		}
+	}
+}
+
+func TestOnlySecondsNeedNoUnit(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"0": 0, "-0": 0, "20": 20 * time.Second, "+20": 20 * time.Second, "0.1": time.Second / 10, ".5": time.Second / 2, "1e-3": time.Millisecond,
+	} {
+		if have, err := Seconds(text); err != nil || have != want {
+			t.Errorf("%s is %v: %v", text, have, err)
+		}
+		if have, err := Duration(text); err == nil {
+			t.Errorf("%s is accepted as %v", text, have)
+		}
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"kvorum/admin/backup"
@@ -94,22 +92,12 @@ func flag(name, help string, of func(*options) *bool) setting {
 
 func duration(name, help string, lowest, highest time.Duration, of func(*options) *time.Duration) setting {
 	return row(name, "DURATION", help, func(o *options, v string) (err error) {
-		*of(o), err = parseDuration(v)
+		*of(o), err = usage.Duration(v)
 		if err != nil || *of(o) < lowest || *of(o) > highest {
-			return &usage.BadValue{Problem: fmt.Sprintf("a duration from %s to %s is expected, with one of the units s, m, h and d", backup.FormatDuration(lowest), backup.FormatDuration(highest))}
+			return &usage.BadValue{Problem: fmt.Sprintf("a duration from %s to %s is expected, with one of the units s, m, h, d and w", backup.FormatDuration(lowest), backup.FormatDuration(highest))}
 		}
 		return nil
 	})
-}
-
-const day = 24 * time.Hour
-
-func parseDuration(text string) (time.Duration, error) {
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		n, err := strconv.ParseUint(days, 10, 16)
-		return time.Duration(n) * day, err
-	}
-	return time.ParseDuration(text)
 }
 
 func setMetrics(o *options, address string) error {
@@ -128,9 +116,9 @@ func sections() []usage.Group[options] {
 			row("--from", "ADDRESS", "a server, Sentinel or cluster node; several are separated by commas", addSeeds),
 		}},
 		{Title: forRun, Rows: []setting{
-			duration("--keep", "how long recovery points are kept; the repository remembers it (14d)", time.Minute, 3650*day, func(o *options) *time.Duration { return &o.run.Keep }),
+			duration("--keep", "how long recovery points are kept; the repository remembers it (14d)", time.Minute, 3650*usage.Day, func(o *options) *time.Duration { return &o.run.Keep }),
 			flag("--shorten-now", "apply a --keep of less than half the present one at once, not after three days", func(o *options) *bool { return &o.run.ShortenNow }),
-			duration("--base-every", "time between two RDB files of a shard; a restore replays the writes since the last one (24h)", time.Second, 365*day, func(o *options) *time.Duration { return &o.run.BaseEvery }),
+			duration("--base-every", "time between two RDB files of a shard; a restore replays the writes since the last one (24h)", time.Second, 365*usage.Day, func(o *options) *time.Duration { return &o.run.BaseEvery }),
 			duration("--upload-every", "time between two uploads of the newest writes (10s)", time.Second, 5*time.Minute, func(o *options) *time.Duration { return &o.run.UploadEvery }),
 			row("--metrics", "HOST:PORT", "serve Prometheus metrics at /metrics on this address", setMetrics),
 			flag("--new-source", "the deployment replaces the one whose backup the repository has", func(o *options) *bool { return &o.run.NewSource }),

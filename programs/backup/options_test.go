@@ -3,6 +3,7 @@ package backup
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestWrongCommandLines(t *testing.T) {
@@ -15,6 +16,7 @@ func TestWrongCommandLines(t *testing.T) {
 		"run dir --from me:secret@a:1":                     "HOST:PORT",
 		"run dir --from a:1 --keep 14":                     "from 1m to 3650d",
 		"run dir --from a:1 --keep 0d":                     "from 1m to 3650d",
+		"run dir --from a:1 --keep 6M":                     "from 1m to 3650d",
 		"save dir":                                         "save needs --from",
 		"save dir --from a:1 --keep 1d":                    "--keep is no option of save",
 		"restore dir --rdb f --slots 9-16384":              "from 0 to 16383",
@@ -32,6 +34,14 @@ func TestWrongCommandLines(t *testing.T) {
 		var out strings.Builder
 		if status := Main(strings.Split(line, " "), &out, &out); status != 1 || !strings.Contains(out.String(), want) || strings.Contains(out.String(), "secret") {
 			t.Errorf("%s: status %d, %q, want %q", line, status, out.String(), want)
+		}
+	}
+}
+
+func TestFormsOfKeep(t *testing.T) {
+	for text, hours := range map[string]time.Duration{"14d": 336, "2w": 336, "1.5d": 36, "36h": 36, "1h60m": 2} {
+		if o, err := parseArguments([]string{"run", "dir", "--keep", text}); err != nil || o.run.Keep != hours*time.Hour {
+			t.Errorf("--keep %s: %+v, %v", text, o, err)
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"kvorum/base/usage"
 )
 
 // moment is a time as the user has written it.
@@ -30,15 +32,9 @@ const (
 	// offsetForm may end in the zone's name, as Go and JavaScript print it.
 	offsetForm      = `^(?:UTC|GMT)? ?([-+])(\d\d?)(?::?([0-5]\d))?(?: [A-Z]+| \(.*\))?$`
 	dayOrMonthFirst = `^\d\d?[-/.]\d\d?[-/.]\d{2,4}\b`
-	amountForm      = `^(\d+(?:\.\d+)?) ?([A-Z]+) ?`
 )
 
 var dateLayouts = []string{"2006-1-2", "2006/1/2", "2 Jan 2006", "2 January 2006", "2-Jan-2006", "Jan 2 2006", "January 2 2006", "Mon 2 Jan 2006", "Mon Jan 2 2006", "Mon 2006-1-2"}
-
-var timeUnits = map[string]time.Duration{
-	"S": time.Second, "SEC": time.Second, "SECOND": time.Second, "M": time.Minute, "MIN": time.Minute, "MINUTE": time.Minute,
-	"H": time.Hour, "HR": time.Hour, "HOUR": time.Hour, "D": day, "DAY": day, "W": 7 * day, "WEEK": 7 * day,
-}
 
 func match(form, text string) []string { return regexp.MustCompile(form).FindStringSubmatch(text) }
 
@@ -78,24 +74,11 @@ func parseTime(text string, now time.Time) (moment, error) {
 
 // parseAgo reads amounts of time, such as 1H30M or 10 MINUTES.
 func parseAgo(text string, now time.Time) (moment, error) {
-	const longest = 100 * 365 * day
-	for text != "" {
-		m := match(amountForm, text)
-		if m == nil {
-			return moment{}, errNoTime
-		}
-		name := m[2]
-		if len(name) > len("MS") {
-			name = strings.TrimSuffix(name, "S")
-		}
-		count, _ := strconv.ParseFloat(m[1], 64) // infinite if it is too large
-		amount := count * float64(timeUnits[name])
-		if timeUnits[name] == 0 || amount > float64(longest) {
-			return moment{}, errors.New("a number of seconds, minutes, hours, days or weeks is expected, such as '1h30m ago'")
-		}
-		now, text = now.Add(-time.Duration(amount)), text[len(m[0]):]
+	age, err := usage.Duration(strings.ToLower(text))
+	if err != nil || strings.Contains(text, "MS") { // which may be meant as the plural of M
+		return moment{}, errors.New("a number of seconds, minutes, hours, days or weeks is expected, such as '1h30m ago'")
 	}
-	return moment{Time: now}, nil
+	return moment{Time: now.Add(-age)}, nil
 }
 
 // fraction returns the time that the decimal places of a second stand for, and the unit of the last one.
@@ -158,7 +141,7 @@ func (wall moment) inZone(zone string, here *time.Location) (moment, error) {
 	}
 	if m := match(offsetForm, zone); m != nil {
 		offset, _ := time.ParseDuration(m[1] + m[2] + "h0" + m[3] + "m") // the pattern allows only digits
-		if offset.Abs() < day {
+		if offset.Abs() < usage.Day {
 			wall.Time = wall.Add(-offset)
 			return wall, nil
 		}
@@ -170,7 +153,7 @@ func (wall moment) inZone(zone string, here *time.Location) (moment, error) {
 // then, or "". Others are refused, because several zones are called CST or IST.
 func (wall moment) local(here *time.Location, name string) (moment, error) {
 	var found []time.Time
-	for _, near := range []time.Duration{-day, day} { // before and after a change to or from daylight saving time
+	for _, near := range []time.Duration{-usage.Day, usage.Day} { // before and after a change to or from daylight saving time
 		_, offset := wall.Add(near).In(here).Zone()
 		t := wall.Add(-time.Duration(offset) * time.Second).In(here)
 		if nameThen, offsetThen := t.Zone(); offsetThen == offset && (name == "" || name == nameThen) {

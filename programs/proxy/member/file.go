@@ -16,6 +16,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
+	"kvorum/base/usage"
 	"kvorum/certs"
 	"kvorum/config"
 	"kvorum/netloop"
@@ -79,17 +80,11 @@ type span time.Duration
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (s *span) UnmarshalText(b []byte) error {
-	text, factor := strings.ToLower(strings.ReplaceAll(string(b), " ", "")), time.Duration(1)
-	if _, err := strconv.ParseFloat(text, 64); err == nil {
-		text += "s"
-	} else if days, ok := strings.CutSuffix(text, "d"); ok {
-		text, factor = days+"h", 24
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d < 0 {
+	d, err := usage.Seconds(strings.ToLower(strings.ReplaceAll(string(b), " ", "")))
+	if err != nil {
 		return fmt.Errorf("%q is no time: write one like \"30s\" or \"5m\"", b)
 	}
-	*s = span(d * factor)
+	*s = span(d)
 	return nil
 }
 
