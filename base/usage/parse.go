@@ -1,7 +1,9 @@
 package usage
 
 import (
+	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -33,10 +35,25 @@ func Describe[T any](p Page, groups []Group[T]) *Page {
 	return &p
 }
 
+// Row returns a common option with one name.
+func Row[T any](name, value, help string, set func(settings *T, value string) error) Setting[T] {
+	return Setting[T]{Option{Names: []string{name}, Value: value, Help: help, Common: true, File: value == "FILE" || value == "DIR"}, set}
+}
+
 // Flag returns the effect of an option without a value.
 func Flag[T any](set func(settings *T)) func(*T, string) error {
 	return func(settings *T, _ string) error {
 		set(settings)
+		return nil
+	}
+}
+
+// Switch returns the effect of an option of TakeFlags that is on or off.
+func Switch[T any](field func(settings *T) *bool) func(*T, string) error {
+	return func(settings *T, value string) (err error) {
+		if *field(settings), err = strconv.ParseBool(value); err != nil {
+			return &BadValue{Problem: "'" + value + "' is neither true nor false"}
+		}
 		return nil
 	}
 }
@@ -55,6 +72,11 @@ func About[T any]() []Setting[T] {
 		{Option: Option{Names: []string{"--version", "-v"}, Help: "print the version"}, Set: show("--version")},
 		{Option: Option{Names: []string{"--help"}, Help: "print a short help"}, Set: show("--help")},
 	}
+}
+
+// Help returns a group that Describe hides, with --help and -h. Their error is Shown.
+func Help[T any]() Group[T] {
+	return Group[T]{Rows: []Setting[T]{{Option: Option{Names: []string{"--help", "-h"}}, Set: func(*T, string) error { return Shown("--help") }}}}
 }
 
 // BadOption is an option that does not exist, or whose value is missing.
@@ -82,6 +104,21 @@ func CutAssignment(word string) (name, value string, found bool) {
 // Take applies the options that args begin with and returns the rest, which begins with the first
 // word that is no option. Errors: BadOption, *BadValue, and those of Set.
 func Take[T any](settings *T, groups []Group[T], args []string) (rest []string, err error) {
+	return take(settings, groups, args, false)
+}
+
+// TakeAll is Take for options that may stand anywhere. It returns the other words.
+func TakeAll[T any](settings *T, groups []Group[T], args []string) (words []string, err error) {
+	return takeAll(settings, groups, args, false)
+}
+
+// TakeFlags is TakeAll with the spellings of Go's package flag: one dash or two before any name, -name=value, and --switch=false.
+// Neither - nor the word after -- is an option. A switch without a value gets "true".
+func TakeFlags[T any](settings *T, groups []Group[T], args []string) (words []string, err error) {
+	return takeAll(settings, groups, args, true)
+}
+
+func take[T any](settings *T, groups []Group[T], args []string, likeGo bool) (rest []string, err error) {
 	byName := map[string]*Setting[T]{}
 	for _, g := range groups {
 		for i := range g.Rows {
@@ -92,14 +129,22 @@ func Take[T any](settings *T, groups []Group[T], args []string) (rest []string, 
 	}
 	for len(args) > 0 && strings.HasPrefix(args[0], "-") {
 		name, value, assigned := CutAssignment(args[0])
-		s := byName[name]
+		s, bad := byName[name], BadOption(args[0])
+		if likeGo {
+			name, value, assigned = strings.Cut(args[0], "=")
+			s, bad = cmp.Or(byName[name], byName["-"+name], byName[name[1:]]), BadOption(name)
+		}
 		switch {
+		case likeGo && (args[0] == "-" || args[0] == "--"):
+			return args, nil
 		case s == nil:
-			return args, BadOption(args[0])
-		case assigned == (s.Value != ""): // a flag, or --name=value
+			return args, bad
+		case likeGo && s.Value == "" && !assigned:
+			value, args = "true", args[1:]
+		case assigned == (s.Value != "") || likeGo && assigned: // a flag, or --name=value
 			args = args[1:]
 		case assigned || len(args) < 2:
-			return args, BadOption(args[0])
+			return args, bad
 		default:
 			value, args = args[1], args[2:]
 		}
@@ -114,10 +159,12 @@ func Take[T any](settings *T, groups []Group[T], args []string) (rest []string, 
 	return args, nil
 }
 
-// TakeAll is Take for options that may stand anywhere. It returns the other words.
-func TakeAll[T any](settings *T, groups []Group[T], args []string) (words []string, err error) {
+func takeAll[T any](settings *T, groups []Group[T], args []string, likeGo bool) (words []string, err error) {
 	for {
-		args, err = Take(settings, groups, args)
+		args, err = take(settings, groups, args, likeGo)
+		if len(args) > 0 && args[0] == "--" {
+			args = args[1:]
+		}
 		if err != nil || len(args) == 0 {
 			return words, err
 		}

@@ -72,9 +72,7 @@ const (
 
 type setting = usage.Setting[options]
 
-func row(name, value, help string, set func(*options, string) error) setting {
-	return setting{Option: usage.Option{Names: []string{name}, Value: value, Help: help, Common: true, File: value == "FILE"}, Set: set}
-}
+var row = usage.Row[options]
 
 func text(name, value, help string, of func(*options) *string) setting {
 	return row(name, value, help, func(o *options, v string) error {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"kvorum/base/usage"
 	"kvorum/base/vfs"
 	"kvorum/data/aof"
 	"kvorum/data/rdb"
@@ -30,6 +31,16 @@ examples:
 `
 )
 
+var aofOptions = []usage.Setting[aofCheck]{
+	usage.Row("--fix", "", "", usage.Flag(func(c *aofCheck) { c.fix, c.modes = true, c.modes+1 })),
+	usage.Row("--print", "", "", usage.Flag(func(c *aofCheck) { c.prints, c.modes = true, c.modes+1 })),
+	usage.Row("--truncate-to-timestamp", "N", "", func(c *aofCheck, v string) (err error) {
+		c.modes++
+		c.to, err = strconv.ParseInt(v, 10, 64)
+		return err
+	}),
+}
+
 // errStop ends the program with status 1; the reason has been printed already.
 var errStop = errors.New("check: stopped")
 
@@ -42,16 +53,18 @@ func AOF(name string, args []string, stdin io.Reader, stdout io.Writer) int {
 		fmt.Fprintf(c.out, aofHelp, name)
 		return 0
 	}
-	args = splitAssignments(args)
-	if len(args) == 2 && args[0] == "--print" {
-		if c.print(args[1]) != nil {
-			return 1
-		}
-		return 0
-	}
-	file, ok := c.arguments(args)
-	if !ok {
+	file, err := takeFile(c, aofOptions, args)
+	switch {
+	case errors.As(err, new(*strconv.NumError)):
+		c.say("Invalid timestamp, aborting...")
 		return 1
+	case file == "" || c.modes > 1:
+		fmt.Fprintf(c.out, aofUsage, name)
+		return 1
+	}
+	run := c.check
+	if c.prints {
+		run = c.print
 	}
 	if c.fix || c.to != 0 {
 		release, err := c.claim(file)
@@ -60,7 +73,7 @@ func AOF(name string, args []string, stdin io.Reader, stdout io.Writer) int {
 		}
 		defer release()
 	}
-	if c.check(file) != nil {
+	if run(file) != nil {
 		return 1
 	}
 	return 0
@@ -76,6 +89,9 @@ type aofCheck struct {
 	to   int64 // Unix time at which the AOF is to be cut; 0 for no cut
 	// line is the number of the next line. As in Redis, the count continues from file to file.
 	line int64
+
+	prints bool
+	modes  int // how many options were given; they exclude each other
 }
 
 func (c *aofCheck) say(format string, args ...any) {
@@ -86,26 +102,6 @@ func (c *aofCheck) say(format string, args ...any) {
 func (c *aofCheck) stop(format string, args ...any) error {
 	c.say(format, args...)
 	return errStop
-}
-
-func (c *aofCheck) arguments(args []string) (file string, ok bool) {
-	switch {
-	case len(args) == 1:
-		return args[0], true
-	case len(args) == 2 && args[0] == "--fix":
-		c.fix = true
-		return args[1], true
-	case len(args) == 3 && args[0] == "--truncate-to-timestamp":
-		to, err := strconv.ParseInt(args[1], 10, 64)
-		if err != nil {
-			c.say("Invalid timestamp, aborting...")
-			return "", false
-		}
-		c.to = to
-		return args[2], true
-	}
-	fmt.Fprintf(c.out, aofUsage, c.name)
-	return "", false
 }
 
 // claim keeps servers from using the AOF that a file belongs to until release is called. An AOF that

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"kvorum/admin/hidden"
@@ -43,22 +44,39 @@ func asksForHelp(args []string) bool {
 	return len(args) == 1 && usage.IsHelp(args[0])
 }
 
-// splitAssignments turns each --name=value into two words.
-func splitAssignments(args []string) (words []string) {
-	for _, arg := range args {
+// takeFile applies the options among args, and returns the one other word, which names a file. As for the tools of Redis, that name may
+// begin with a dash. It is "" after a wrong command line.
+func takeFile[T any](settings *T, rows []usage.Setting[T], args []string) (file string, err error) {
+	var words []string
+	for _, arg := range args { // --fix=FILE is two words, too
 		name, value, assigned := usage.CutAssignment(arg)
 		words = append(words, name)
 		if assigned {
 			words = append(words, value)
 		}
 	}
-	return words
+	for {
+		words, err = usage.Take(settings, []usage.Group[T]{{Rows: rows}}, words)
+		if errors.As(err, new(usage.BadOption)) {
+			_, err = os.Stat(words[0])
+		}
+		switch {
+		case err != nil:
+			return "", err
+		case len(words) == 0:
+			return file, nil
+		case file != "":
+			return "", nil
+		}
+		file, words = words[0], words[1:]
+	}
 }
 
 // RDB is the program check-rdb: name is how it was called, args are the words after the name. It
 // returns the exit status.
 func RDB(name string, args []string, version string, out, problems io.Writer) int {
-	o, file, ok := rdbOptions(splitAssignments(args))
+	o := options{top: topDefault}
+	file, _ := takeFile(&o, rdbOptions, args) // all mistakes get the same message
 	switch {
 	case asksForHelp(args):
 		fmt.Fprintf(out, rdbHelp, name, name)
@@ -66,7 +84,7 @@ func RDB(name string, args []string, version string, out, problems io.Writer) in
 	case len(args) == 1 && (args[0] == "-v" || args[0] == "--version"):
 		fmt.Fprintf(out, "%s %s\n", name, version)
 		return 0
-	case !ok:
+	case file == "", !o.report && (o.json || o.top != topDefault):
 		fmt.Fprintf(problems, rdbUsage, name, name)
 		return 1
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -147,6 +148,27 @@ func TestStreamsThatNewerServersCannotReadAreNamed(t *testing.T) {
 	for _, want := range []string{"] Stream old of database 3 has", "] Stream new of database 3 has", "[info] 2 streams that Redis 8.8 and Valkey 9.1 cannot read"} {
 		if status != 0 || !strings.Contains(out, want) {
 			t.Errorf("status %d, and no %q in\n%s", status, want, out)
+		}
+	}
+}
+
+func TestSpellingsOfOptions(t *testing.T) {
+	t.Chdir(filepath.Dir(smallFile(t)))
+	if err := errors.Join(os.Link("dump.rdb", "-d.rdb"), os.WriteFile("-a.aof", []byte(command("PING")), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range []string{"-d.rdb", "-d.rdb --report", "--report=dump.rdb", "--top=3 dump.rdb --json --report", "--top 10 dump.rdb"} {
+		if status, _, problems := run(strings.Fields(line)...); status != 0 {
+			t.Errorf("check-rdb %s: %s", line, problems)
+		}
+	}
+	for line, want := range map[string]int{
+		"-a.aof": 0, "--fix -a.aof": 0, "--fix=-a.aof": 0, "--print -a.aof": 0, "--truncate-to-timestamp=9 -a.aof": 0,
+		"--fix": 1, "--fix --print -a.aof": 1, "--fix --truncate-to-timestamp 9 -a.aof": 1, "-a.aof -a.aof": 1,
+	} {
+		var out bytes.Buffer
+		if status := AOF("check-aof", strings.Fields(line), strings.NewReader(""), &out); status != want {
+			t.Errorf("check-aof %s: status %d: %s", line, status, &out)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 
 	"kvorum/base/quote"
+	"kvorum/base/usage"
 	"kvorum/data/rdb"
 )
 
@@ -32,30 +33,15 @@ const (
 	separators = ":/|."
 )
 
-func rdbOptions(args []string) (o options, file string, ok bool) {
-	o.top = topDefault
-	for i := 0; i < len(args); i++ {
-		switch args[i] {
-		case "--report":
-			o.report = true
-		case "--json":
-			o.json = true
-		case "--top":
-			i++
-			if i == len(args) {
-				return o, "", false
-			}
-			if n, err := fmt.Sscanf(args[i], "%d", &o.top); n != 1 || err != nil || o.top < 1 || o.top > topMax {
-				return o, "", false
-			}
-		default:
-			if file != "" {
-				return o, "", false
-			}
-			file = args[i]
+var rdbOptions = []usage.Setting[options]{
+	usage.Row("--report", "", "", usage.Flag(func(o *options) { o.report = true })),
+	usage.Row("--json", "", "", usage.Flag(func(o *options) { o.json = true })),
+	usage.Row("--top", "N", "", func(o *options, v string) error {
+		if _, err := fmt.Sscanf(v, "%d", &o.top); err != nil || o.top < 1 || o.top > topMax {
+			return &usage.BadValue{Problem: "no count"}
 		}
-	}
-	return o, file, file != "" && (o.report || !o.json && o.top == topDefault)
+		return nil
+	}),
 }
 
 // share is the part of a file that belongs to one type, prefix or time to live.

@@ -20,17 +20,18 @@ package restore
 import (
 	"cmp"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"math"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
 	"kvorum/base/logx"
 	"kvorum/base/slot"
+	"kvorum/base/usage"
 	"kvorum/config"
 	"kvorum/data/keyspace"
 	"kvorum/persist/datadir"
@@ -87,45 +88,37 @@ type Server struct {
 
 const defaultConfig = "/etc/kvorum/kvorum.conf"
 
-var errHelp = errors.New("help")
+var groups = []usage.Group[request]{{Rows: append(link.Rows[request](func(r *request) *link.Options { return &r.link }).Login(),
+	usage.Row("--config", "FILE", "", func(r *request, v string) error { r.config = v; return nil }),
+	usage.Row("--service", "NAME", "", func(r *request, v string) error { r.service = v; return nil }),
+	usage.Row("--timeout", "N", "", (*request).setTimeout),
+	usage.Row("--shared-dir", "", "", usage.Switch(func(r *request) *bool { return &r.sharedDir })),
+	usage.Row("--force", "", "", usage.Switch(func(r *request) *bool { return &r.force })),
+)}, usage.Help[request]()}
+
+func (r *request) setTimeout(text string) (err error) {
+	if seconds, err := strconv.ParseUint(text, 0, 64); err == nil { // a huge number stands for no limit
+		text = fmt.Sprint(min(seconds, math.MaxInt32))
+	}
+	r.timeout, err = usage.Seconds(text)
+	return err
+}
 
 func parse(args []string) (*request, error) {
-	r := &request{}
-	set := flag.NewFlagSet("restore", flag.ContinueOnError)
-	set.SetOutput(io.Discard)
-	set.StringVar(&r.config, "config", defaultConfig, "")
-	set.StringVar(&r.service, "service", "", "")
-	set.BoolVar(&r.sharedDir, "shared-dir", false, "")
-	set.BoolVar(&r.force, "force", false, "")
-	for _, row := range link.Rows[request](func(r *request) *link.Options { return &r.link }).Login() {
-		for _, name := range row.Names {
-			set.Func(strings.TrimLeft(name, "-"), "", func(value string) error { return row.Set(r, value) })
-		}
-	}
-	seconds := set.Uint("timeout", 20, "")
-	for rest := args; ; { // options may stand anywhere
-		if err := set.Parse(rest); errors.Is(err, flag.ErrHelp) {
-			return nil, errHelp
-		} else if err != nil {
-			return nil, err
-		}
-		if rest = set.Args(); len(rest) == 0 {
-			break
-		}
-		if r.backup != "" {
-			return nil, fmt.Errorf("one file can be restored, not both %s and %s", r.backup, rest[0])
-		}
-		r.backup, rest = rest[0], rest[1:]
-	}
-	if r.backup == "" {
+	r := &request{config: defaultConfig, timeout: 20 * time.Second}
+	files, err := usage.TakeFlags(r, groups, args)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(files) > 1:
+		return nil, fmt.Errorf("one file can be restored, not both %s and %s", files[0], files[1])
+	case len(files) == 0 || files[0] == "":
 		return nil, errors.New("which file? See kvorum restore --help")
 	}
-	r.timeout = time.Duration(min(*seconds, math.MaxInt32)) * time.Second
-	err := r.link.Resolve()
-	if err != nil {
+	if err := r.link.Resolve(); err != nil {
 		return nil, err
 	}
-	if r.backup, err = filepath.Abs(r.backup); err != nil {
+	if r.backup, err = filepath.Abs(files[0]); err != nil {
 		return nil, err
 	}
 	r.config, err = filepath.Abs(r.config)
@@ -135,7 +128,7 @@ func parse(args []string) (*request, error) {
 // Main is the program. The result is the exit status.
 func Main(args []string, server Server, out, errOut io.Writer) int {
 	r, err := parse(args)
-	if errors.Is(err, errHelp) {
+	if errors.As(err, new(usage.Shown)) {
 		fmt.Fprint(out, Help)
 		return 0
 	}

@@ -1,6 +1,10 @@
 package up
 
-import "kvorum/base/usage"
+import (
+	"strconv"
+
+	"kvorum/base/usage"
+)
 
 const about = `Starts a complete deployment on this machine, waits until it is healthy, and
 reports events until Ctrl-C stops it. Data persists across restarts.
@@ -21,11 +25,45 @@ to shared settings. A crashed node is restarted with the settings that were
 saved since the start, except those in a file given with --include.
 `
 
+var groups = []usage.Group[request]{{Title: "options", Rows: []usage.Setting[request]{
+	option("masters", "N", "number of masters in a cluster (3)", number(func(r *request) *int { return &r.want.Masters })),
+	option("replicas", "N", "replicas per master (2; 1 in a cluster with --async); with fewer than 2, replication is asynchronous",
+		number(func(r *request) *int { return &r.want.Replicas })),
+	option("sync", "", "require synchronous replication (min-sync-replicas 1): refuse too few replicas, or an asynchronous directory",
+		usage.Switch(func(r *request) *bool { return &r.want.Sync })),
+	option("async", "", "asynchronous replication, as in Redis: a crash or a failover can lose acknowledged writes", usage.Switch(func(r *request) *bool { return &r.async })),
+	option("witness", "", "with sentinel: only one replica; unless --async is given, a witness without data takes the place of the second",
+		usage.Switch(func(r *request) *bool { return &r.want.Witness })),
+	option("port", "N", "port of the proxy or the first node; the others follow (6379)", number(func(r *request) *int { return &r.want.Port })),
+	option("tls", "", "use TLS for all connections, with generated certificates", usage.Switch(func(r *request) *bool { return &r.want.TLS })),
+	option("dir", "DIR", "data directory (~/.local/share/kvorum/KIND; KIND-PORT for another deployment of the same kind on another port)",
+		func(r *request, v string) error { r.dir = v; return nil }),
+	option("forget", "NAME,...", "remove directives of earlier starts, also from the nodes' configuration files", (*request).addForget),
+	option("detach", "", "run in the background", usage.Switch(func(r *request) *bool { return &r.detach })),
+	option("dashboard", "N", "port of the dashboard (first port + 240), or off", func(r *request, v string) error { r.page = v; return nil }),
+}}, usage.Help[request]()}
+
+// option returns a row that also notes that it was given.
+func option(name, value, help string, set func(*request, string) error) usage.Setting[request] {
+	return usage.Row("--"+name, value, help, func(r *request, v string) error { r.given[name] = true; return set(r, v) })
+}
+
+func number(field func(*request) *int) func(*request, string) error {
+	return func(r *request, v string) error {
+		n, err := strconv.ParseInt(v, 0, 0)
+		if err != nil {
+			return &usage.BadValue{Problem: "invalid value '" + v + "': a whole number is expected"}
+		}
+		*field(r) = int(n)
+		return nil
+	}
+}
+
 // Page returns the description of the program.
 func Page() *usage.Page {
-	const title, args = "options", "[OPTION]... [-- DIRECTIVE...]"
-	options := []string{title}
-	return &usage.Page{
+	const args = "[OPTION]... [-- DIRECTIVE...]"
+	options := []string{groups[0].Title}
+	return usage.Describe(usage.Page{
 		Name: "kvorum up", Summary: "start a local deployment", Usage: []string{"[KIND] " + args, "status|down [KIND] [--dir DIR]"}, Text: about,
 		Commands: []usage.Command{
 			{Name: clustered, Args: args, Help: "three masters, each with two replicas (the default)", Example: "--masters 4", Sections: options},
@@ -36,20 +74,6 @@ func Page() *usage.Page {
 			{Name: "status", Args: "[KIND] [--dir DIR]", Help: "show the nodes of the running deployments", Example: clustered},
 			{Name: "down", Args: "[KIND] [--dir DIR]", Help: "stop the running deployments; their data stay", Example: clustered},
 		},
-		Sections: []usage.Section{{Title: title, Options: []usage.Option{
-			{Names: []string{"--masters"}, Value: "N", Help: "number of masters in a cluster (3)"},
-			{Names: []string{"--replicas"}, Value: "N", Help: "replicas per master (2; 1 in a cluster with --async); with fewer than 2, replication is asynchronous"},
-			{Names: []string{"--sync"}, Help: "require synchronous replication (min-sync-replicas 1): refuse too few replicas, or an asynchronous directory"},
-			{Names: []string{"--async"}, Help: "asynchronous replication, as in Redis: a crash or a failover can lose acknowledged writes"},
-			{Names: []string{"--witness"}, Help: "with sentinel: only one replica; unless --async is given, a witness without data takes the place of the second"},
-			{Names: []string{"--port"}, Value: "N", Help: "port of the proxy or the first node; the others follow (6379)"},
-			{Names: []string{"--tls"}, Help: "use TLS for all connections, with generated certificates"},
-			{Names: []string{"--dir"}, Value: "DIR", File: true,
-				Help: "data directory (~/.local/share/kvorum/KIND; KIND-PORT for another deployment of the same kind on another port)"},
-			{Names: []string{"--forget"}, Value: "NAME,...", Help: "remove directives of earlier starts, also from the nodes' configuration files"},
-			{Names: []string{"--detach"}, Help: "run in the background"},
-			{Names: []string{"--dashboard"}, Value: "N", Help: "port of the dashboard (first port + 240), or off"},
-		}}},
 		Examples: []usage.Example{
 			{Line: "kvorum up", Does: "Start three masters, each with two replicas"},
 			{Line: "kvorum up sentinel --port 7000", Does: "Start a master with automatic failover"},
@@ -57,5 +81,5 @@ func Page() *usage.Page {
 			{Line: "kvorum up down", Does: "Stop the running deployments"},
 		},
 		SeeAlso: []string{"kvorum", "kvorum-cluster", "kvorum-server"},
-	}
+	}, groups)
 }

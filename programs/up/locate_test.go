@@ -3,9 +3,12 @@ package up
 import (
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
+
+	"kvorum/base/usage"
 )
 
 // chosen returns the deployment that a command line starts in a directory with a state file; "" stands for a new directory.
@@ -60,5 +63,40 @@ func TestSynchronousServersLimitTheRestartWait(t *testing.T) {
 	}
 	if lines := d.serverConfig(&d.nodes()[0]); !slices.Contains(lines, "min-sync-restart-wait 30") {
 		t.Error(lines)
+	}
+}
+
+func TestSpellingsOfOptions(t *testing.T) {
+	for usual, others := range map[string][]string{
+		"single --port 7000":           {"single -port 7000", "--port=7000 single", "-port=7000 single", "single --port 0x1b58", "single --port 1 --port +7000"},
+		"sentinel --tls --detach":      {"-tls sentinel -detach", "sentinel --tls=true -detach=1"},
+		"cluster":                      {"cluster --tls=false --detach=0", "cluster --"},
+		"cluster --async":              {"cluster --sync=false", "cluster -sync=f -async"},
+		"single --dir=-a=b":            {"single -dir -a=b"},
+		"down --dir=help":              {"--dir help down"},
+		"--forget maxmemory,save":      {"-forget maxmemory --forget=save"},
+		"single -- --maxmemory 1gb -x": {"single -- --maxmemory=1gb -x"},
+	} {
+		for _, line := range others {
+			want, errUsual := parse(strings.Fields(usual))
+			have, err := parse(strings.Fields(line))
+			if err != nil || errUsual != nil {
+				t.Fatalf("%s: %v, %v", line, err, errUsual)
+			}
+			have.given, have.async = want.given, want.async // the deployment shows their effects
+			if !reflect.DeepEqual(have, want) {
+				t.Errorf("%s is %+v, but %s is %+v", line, have, usual, want)
+			}
+		}
+	}
+	for _, line := range []string{"-h", "--h", "-help", "--help", "help", "single --port 1 -h"} {
+		if _, err := parse(strings.Fields(line)); err != usage.Shown("--help") {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+	for _, line := range []string{"--port", "--tls=", "--tls=perhaps", "-", "--requirepass=secret"} {
+		if _, err := parse(strings.Fields(line)); err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: %v", line, err)
+		}
 	}
 }

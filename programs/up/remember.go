@@ -60,19 +60,19 @@ func like(words []string, list [][]string) [][]string {
 	return slices.DeleteFunc(slices.Clone(list), func(other []string) bool { return !replaces(words, other) })
 }
 
-// parseForget returns the names in the value of --forget.
-func parseForget(list string) (names []string, err error) {
+// addForget takes the names in a value of --forget.
+func (r *request) addForget(list string) error {
 	for word := range strings.SplitSeq(strings.ToLower(list), ",") {
 		_, known := config.Lookup(word)
 		switch {
 		case !known && !slices.Contains(outsideTable, word):
-			return nil, fmt.Errorf("--forget takes names of directives, as in --forget maxmemory,requirepass, and %q is none", word)
+			return fmt.Errorf("--forget takes names of directives, as in --forget maxmemory,requirepass, and %q is none", word)
 		case nameOf(word) == "replicaof":
-			return nil, errors.New("--forget does not change roles: send REPLICAOF to the server")
+			return errors.New("--forget does not change roles: send REPLICAOF to the server")
 		}
-		names = append(names, nameOf(word))
+		r.forget = append(r.forget, nameOf(word))
 	}
-	return names, nil
+	return nil
 }
 
 // recall gives a node its directives for this run, and saves them for the next one. forget are the names of those that end.

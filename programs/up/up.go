@@ -3,7 +3,6 @@ package up
 import (
 	"cmp"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"kvorum/base/usage"
 	"kvorum/config"
 	"kvorum/programs/safety"
 )
@@ -25,50 +25,29 @@ type request struct {
 	given  map[string]bool // the options by name; --async also counts as "sync"
 	dir    string
 	detach bool
+	async  bool
 	page   string   // value of --dashboard
 	args   []string // directives for servers
 	forget []string // names after --forget
 }
 
-var errHelp = errors.New("help")
-
 // parse reads a command line.
 func parse(args []string) (*request, error) {
-	r := &request{action: "up", given: map[string]bool{}}
+	r := &request{action: "up", want: deployment{Port: usualPort}, given: map[string]bool{}}
 	if at := slices.Index(args, "--"); at >= 0 {
 		args, r.args = args[:at], config.SplitAssignments(args[at+1:])
 	}
-	set := flag.NewFlagSet("up", flag.ContinueOnError)
-	set.SetOutput(io.Discard)
-	var asked deployment
-	set.IntVar(&asked.Masters, "masters", 0, "")
-	set.IntVar(&asked.Replicas, "replicas", 0, "")
-	set.IntVar(&asked.Port, "port", usualPort, "")
-	set.BoolVar(&asked.TLS, "tls", false, "")
-	set.BoolVar(&asked.Sync, "sync", false, "")
-	set.BoolVar(&asked.Witness, "witness", false, "")
-	asynchronous := set.Bool("async", false, "")
-	set.StringVar(&r.dir, "dir", "", "")
-	set.BoolVar(&r.detach, "detach", false, "")
-	set.StringVar(&r.page, "dashboard", "", "")
-	var forget []string
-	set.Func("forget", "", func(list string) error { forget = append(forget, list); return nil })
-	for rest := args; len(rest) > 0; {
-		if err := set.Parse(rest); err != nil {
-			if errors.Is(err, flag.ErrHelp) {
-				return nil, errHelp
-			}
-			if name, unknown := strings.CutPrefix(err.Error(), "flag provided but not defined: -"); unknown {
-				return nil, fmt.Errorf("--%s is no option of up; see kvorum up --help. Directives for the servers follow a separate --, as in: kvorum up single -- --maxmemory 1gb", name)
-			}
-			return nil, err
-		}
-		if rest = set.Args(); len(rest) == 0 {
-			break
-		}
-		switch word := rest[0]; {
-		case word == "help":
-			return nil, errHelp
+	words, err := usage.TakeFlags(r, groups, args)
+	switch {
+	case slices.Contains(words, "help"):
+		return nil, usage.Shown("--help")
+	case errors.As(err, new(usage.BadOption)):
+		return nil, fmt.Errorf("%w; see kvorum up --help. Directives for the servers follow a separate --, as in: kvorum up single -- --maxmemory 1gb", err)
+	case err != nil:
+		return nil, err
+	}
+	for _, word := range words {
+		switch {
 		case (word == "status" || word == "down") && r.action == "up" && r.kind == "":
 			r.action = word
 		case slices.Contains(kinds, word) && r.kind == "":
@@ -76,30 +55,21 @@ func parse(args []string) (*request, error) {
 		default:
 			return nil, fmt.Errorf("unexpected argument %q; the kinds are %s", word, strings.Join(kinds, ", "))
 		}
-		rest = rest[1:]
 	}
-	set.Visit(func(f *flag.Flag) { r.given[f.Name] = true })
 	if r.action != "up" {
 		if len(r.args) > 0 || len(r.given) > 1 || len(r.given) == 1 && r.dir == "" {
 			return nil, fmt.Errorf("up %s accepts only --dir", r.action)
 		}
 		return r, nil
 	}
-	if r.given["sync"] && r.given["async"] && asked.Sync == *asynchronous {
+	if r.given["sync"] && r.given["async"] && r.want.Sync == r.async {
 		return nil, errors.New("--sync and --async contradict each other")
 	}
 	if r.given["async"] {
-		asked.Sync, r.given["sync"] = !*asynchronous, true
+		r.want.Sync, r.given["sync"] = !r.async, true
 	}
-	asked.Kind = cmp.Or(r.kind, clustered)
-	r.want = asked.withDefaults(r.given)
-	for _, list := range forget {
-		names, err := parseForget(list)
-		if err != nil {
-			return nil, err
-		}
-		r.forget = append(r.forget, names...)
-	}
+	r.want.Kind = cmp.Or(r.kind, clustered)
+	r.want = r.want.withDefaults(r.given)
 	if r.given["dashboard"] {
 		if err := checkPagePort(r.page); err != nil {
 			return nil, err
@@ -111,7 +81,7 @@ func parse(args []string) (*request, error) {
 // Main is the program kvorum up. It returns the exit status.
 func Main(args []string, out, errOut io.Writer) int {
 	r, err := parse(args)
-	if errors.Is(err, errHelp) {
+	if errors.As(err, new(usage.Shown)) {
 		fmt.Fprint(out, Page().Full())
 		return 0
 	}

@@ -607,7 +607,7 @@ func TestWrongArguments(t *testing.T) {
 		"status --masters 2":          "up status accepts only --dir",
 		"down --detach":               "up down accepts only --dir",
 		"cluster single":              `unexpected argument "single"`,
-		"cluster --unknown":           "--unknown is no option of up",
+		"cluster --unknown":           "'--unknown'; see kvorum up --help. Directives",
 		"cluster --masters 3 extra":   `unexpected argument "extra"`,
 	} {
 		var out, errOut bytes.Buffer
