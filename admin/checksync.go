@@ -19,9 +19,7 @@ func (s *session) awaitGroups() error {
 		info, err := client.AskClusterStatus(n.do)
 		return err == nil && info.Group.Broken()
 	}
-	for end := time.Now().Add(formWaitMax); time.Now().Before(end) && slices.ContainsFunc(s.masters(), forming); {
-		time.Sleep(joinPollInterval)
-	}
+	s.poll(formWaitMax, func() bool { return !slices.ContainsFunc(s.masters(), forming) })
 	return s.checkGroups()
 }
 

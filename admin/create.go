@@ -17,6 +17,7 @@ import (
 	"kvorum/client/resolve"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
+	"kvorum/process"
 )
 
 // run plans the cluster, and joins the nodes once the plan is accepted.
@@ -252,15 +253,13 @@ func (s *session) await(joined func() bool) error {
 	// A check reads N lines from each of N nodes, and must leave them time to join.
 	count := time.Duration(len(s.nodes))
 	pause := min(max(count*count*joinLine, joinPollInterval), joinPollIntervalMax)
-	for end := time.Now().Add(joinWaitMax + count*joinNode); !joined(); time.Sleep(pause) {
-		if time.Now().After(end) {
-			return s.whyNotJoined()
-		}
-		if s.ctx.Err() != nil {
-			return errors.New("*** Interrupted.")
-		}
+	if process.Until(s.ctx, pause, joinWaitMax+count*joinNode, joined) {
+		return nil
 	}
-	return nil
+	if s.ctx.Err() != nil {
+		return errors.New("*** Interrupted.")
+	}
+	return s.whyNotJoined()
 }
 
 // joined reports whether every node knows all others.

@@ -88,7 +88,7 @@ func (op DelNode) run(s *session) error {
 	if _, err := Execute(removal, s.at); err != nil || membership == nil {
 		return err
 	}
-	return membership.awaitLeft(gone)
+	return membership.awaitLeft(s, gone)
 }
 
 // expectsFailover reports whether a replica should replace a master that is down. A group with min-sync-replicas does so also without

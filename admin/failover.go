@@ -14,6 +14,7 @@ import (
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/client/topology"
+	"kvorum/process"
 )
 
 // Failover replaces a master at an operator's request: Check, Order, then Await. A caller that waits for more asks Done in its own
@@ -115,11 +116,9 @@ func (f Failover) Done() (done bool, err error) {
 }
 
 // Await returns the result of Done, or the cause of ctx if that ends first.
-func (f Failover) Await(ctx context.Context) error {
-	for ; ctx.Err() == nil; time.Sleep(failoverPoll) {
-		if done, err := f.Done(); done {
-			return err
-		}
+func (f Failover) Await(ctx context.Context) (err error) {
+	if !process.Until(ctx, failoverPoll, process.Forever, func() (done bool) { done, err = f.Done(); return done }) {
+		return context.Cause(ctx)
 	}
-	return context.Cause(ctx)
+	return err
 }

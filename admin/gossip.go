@@ -15,11 +15,7 @@ const gossipWaitMax = 10 * time.Second
 
 // awaitGossip waits until heard returns true, for gossipWaitMax at most. A dry run does not wait.
 func (s *session) awaitGossip(heard func() bool) {
-	for end := time.Now().Add(gossipWaitMax); !s.DryRun && !heard() && time.Now().Before(end); time.Sleep(joinPollInterval) {
-		if s.ctx.Err() != nil {
-			return
-		}
-	}
+	s.poll(gossipWaitMax, func() bool { return s.DryRun || heard() })
 }
 
 // awaitAgreement gives the nodes time to agree about the slots, before a command that would refuse to work otherwise. Right after

@@ -64,7 +64,7 @@ func (op Import) run(s *session) error {
 		return s.importFile(ctx, job)
 	}
 	if s.source.Pool.source() != "" {
-		return s.importPool(job)
+		return s.importPool(ctx, job)
 	}
 	return s.importServers(job)
 }

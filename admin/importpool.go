@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -83,7 +84,7 @@ type oldPool struct {
 }
 
 // importPool moves the keys of a pool to the cluster or back, or closes the way back.
-func (s *session) importPool(job *ingest.Job) error {
+func (s *session) importPool(ctx context.Context, job *ingest.Job) error {
 	open := s.twemproxyPool
 	if s.source.Pool.Dashboard != "" {
 		open = s.codisPool
@@ -99,7 +100,7 @@ func (s *session) importPool(job *ingest.Job) error {
 	p.Hold, p.Store = time.Duration(cmp.Or(s.source.Pool.HoldMs, holdDefault))*time.Millisecond, move.NewStore(p.Name, addresses, s.dialNode)
 	defer p.Store.Close()
 	p.Prefer = s.source.Pool.Prefer
-	e, err := p.ReadEntry()
+	e, err := p.ReadEntry(ctx)
 	if err == nil {
 		err = p.checkLoss(e, s.source.Pool.Same)
 	}

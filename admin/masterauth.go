@@ -100,19 +100,19 @@ const followWaitMax = 5 * time.Second
 // awaitReplicas waits until the replicas have reached their masters, and prints what keeps them from it. They may get the data
 // later: masters wait for further replicas before they send any. It returns an error if a replica cannot log in.
 func (s *session) awaitReplicas() error {
-	for end := time.Now().Add(followWaitMax); time.Now().Before(end); time.Sleep(joinPollInterval) {
-		if !slices.ContainsFunc(s.masters(), func(n *node) bool {
+	reached := false
+	s.poll(followWaitMax, func() bool {
+		reached = !slices.ContainsFunc(s.masters(), func(n *node) bool {
 			info, err := n.status()
 			return err != nil || int(info.ReplicaCount)-info.Site.StandbysOnline < n.replicas
-		}) {
-			return nil
-		}
-		if slices.ContainsFunc(s.nodes, func(n *node) bool {
+		})
+		return reached || slices.ContainsFunc(s.nodes, func(n *node) bool {
 			now, err := s.standing(n)
 			return err == nil && now.barred
-		}) {
-			break
-		}
+		})
+	})
+	if reached {
+		return nil
 	}
 	return s.checkReplicas()
 }

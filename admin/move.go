@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -15,6 +16,7 @@ import (
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/data/rdb"
+	"kvorum/process"
 	"kvorum/resp"
 )
 
@@ -284,13 +286,12 @@ const clusterDown = "CLUSTERDOWN"
 
 // retryWhileDown calls send again as long as a node says that the cluster is down: a vote or a busy machine
 // passes.
-func retryWhileDown(send func() error) error {
-	err := send()
-	var reply *client.ReplyError
-	for end := time.Now().Add(downWaitMax); errors.As(err, &reply) && strings.Contains(reply.Text, clusterDown) && time.Now().Before(end); {
-		time.Sleep(downPause)
+func retryWhileDown(send func() error) (err error) {
+	process.Until(context.Background(), downPause, downWaitMax, func() bool { // Ctrl-C must not leave the slot open
 		err = send()
-	}
+		reply, isReply := errors.AsType[*client.ReplyError](err)
+		return !isReply || !strings.Contains(reply.Text, clusterDown)
+	})
 	return err
 }
 

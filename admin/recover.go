@@ -50,13 +50,9 @@ func (s *session) disturbance() error {
 }
 
 // disturbedSoon reports whether the cluster is disturbed, now or within disturbLate.
-func (s *session) disturbedSoon(interrupted func() bool) bool {
-	for end := time.Now().Add(disturbLate); !s.disturbed(); time.Sleep(joinPollInterval) {
-		if interrupted() || time.Now().After(end) {
-			return false
-		}
-	}
-	return true
+func (s *session) disturbedSoon(interrupted func() bool) (disturbed bool) {
+	s.poll(disturbLate, func() bool { disturbed = s.disturbed(); return disturbed || interrupted() })
+	return disturbed
 }
 
 // errDisturbed ends a wait for nodes that agree: the connections of the session cannot show this any more.

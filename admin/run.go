@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"kvorum/admin/plan"
 	"kvorum/admin/wire"
 	"kvorum/client"
+	"kvorum/process"
 )
 
 // Operation is something that Run can do to a cluster.
@@ -87,6 +89,11 @@ func (s *session) interruptible() (ctx context.Context, end context.CancelFunc) 
 		return context.WithCancel(s.ctx)
 	}
 	return s.CatchInterrupt(s.ctx)
+}
+
+// poll reports whether a condition holds within a timeout, and before the operation is interrupted.
+func (s *session) poll(timeout time.Duration, holds func() bool) bool {
+	return process.Until(s.ctx, joinPollInterval, timeout, holds)
 }
 
 // SaveData saves the data of any server in an RDB file, as Backup does for each master of a cluster. The end of ctx stops it.

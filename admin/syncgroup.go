@@ -3,7 +3,6 @@ package admin
 import (
 	"slices"
 	"strconv"
-	"time"
 
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
@@ -101,9 +100,9 @@ func (ms *membership) checkCanLeave(n *node) error {
 }
 
 // awaitLeft waits until the group no longer lists the member. Until then elections need its answer.
-func (ms *membership) awaitLeft(n *node) error {
+func (ms *membership) awaitLeft(s *session, n *node) error {
 	master := ms.group.master
-	if master.awaitGroup(func(g *syncGroup) bool { return !g.has(ms.member.ID) }) {
+	if s.poll(formWaitMax, func() bool { g := master.group(); return !g.has(ms.member.ID) }) {
 		return nil
 	}
 	return wire.Failf("Node %s has left the cluster, but the group of %s still lists it. Stop the node, and send SYNCGROUP FORGET %s to %s.",
@@ -117,17 +116,7 @@ func (s *session) awaitMember(replica, master *node) {
 		return
 	}
 	// The replica gets another ID when it leaves its former group.
-	if !master.awaitGroup(func(g *syncGroup) bool { return g.has(replica.memberID()) && !g.Changing }) {
+	if !s.poll(formWaitMax, func() bool { g := master.group(); return g.has(replica.memberID()) && !g.Changing }) {
 		s.warn("*** Replica %s does not count for min-sync-replicas yet. 'kvorum cluster check' says why.\n", replica.address())
 	}
-}
-
-// awaitGroup reports whether the group of a master meets a condition within formWaitMax.
-func (n *node) awaitGroup(condition func(*syncGroup) bool) bool {
-	for end := time.Now().Add(formWaitMax); time.Now().Before(end); time.Sleep(joinPollInterval) {
-		if g := n.group(); condition(&g) {
-			return true
-		}
-	}
-	return false
 }

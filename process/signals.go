@@ -2,6 +2,7 @@ package process
 
 import (
 	"context"
+	"math"
 	"os"
 	"os/signal"
 	"sync/atomic"
@@ -51,6 +52,20 @@ func Pause(ctx context.Context, d time.Duration) bool {
 	case <-time.After(d):
 		return true
 	}
+}
+
+// Forever is the timeout of a wait that only its context ends.
+const Forever time.Duration = math.MaxInt64
+
+// Until calls check at once, and again after each interval, until it returns true. It reports false if ctx ends first, or if a check
+// fails after the timeout. A wait within a cleanup, or within a change that must be finished, gets context.Background().
+func Until(ctx context.Context, interval, timeout time.Duration, check func() bool) bool {
+	for began := time.Now(); !check(); {
+		if time.Since(began) > timeout || !Pause(ctx, interval) {
+			return false
+		}
+	}
+	return true
 }
 
 // QuitEnds lets SIGQUIT do what SIGTERM does in a program that has no Process: Go would write the stacks of all

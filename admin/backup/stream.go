@@ -73,15 +73,11 @@ func (s *stream) run(ctx context.Context) {
 // pauseUnlessRestarted ends a pause early, and says so, if the master has another replication ID than the last link: then it has
 // restarted or was replaced, and the last full resync was not in vain.
 func (s *stream) pauseUnlessRestarted(ctx context.Context, wait time.Duration) bool {
-	for end := time.Now().Add(wait); time.Now().Before(end) && process.Pause(ctx, retryPauseFirst); {
+	return process.Pause(ctx, retryPauseFirst) && process.Until(ctx, retryPauseFirst, wait-retryPauseFirst, func() bool {
 		s.mu.Lock()
-		restarted := s.latest != nil && s.latest.ID != s.former
-		s.mu.Unlock()
-		if restarted {
-			return true
-		}
-	}
-	return false
+		defer s.mu.Unlock()
+		return s.latest != nil && s.latest.ID != s.former
+	})
 }
 
 // baseError is an error in the transfer of an RDB file.

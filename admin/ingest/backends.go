@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -29,7 +30,7 @@ func (u unidentified) Error() string {
 func (p *Pool) AwaitProxies(required func(alive map[string]move.Report) error) (own, others map[string]move.Report, err error) {
 	for end := time.Now().Add(ReportWaitMax); ; time.Sleep(50 * time.Millisecond) { // a proxy reports once a second
 		late := time.Now().After(end)
-		if err := withRetries(func() (err error) { own, others, err = p.Reports(); return err }); err != nil {
+		if err := withRetries(context.Background(), func() (err error) { own, others, err = p.Reports(); return err }); err != nil {
 			return nil, nil, err
 		}
 		if err = required(alive(own)); err == nil {

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 
 	"kvorum/admin/wire"
 	"kvorum/client"
+	"kvorum/process"
 	"kvorum/resp"
 )
 
@@ -285,12 +287,10 @@ func (j *Job) reportWrites() error {
 		return nil
 	}
 	return j.each(func(p *part) error {
-		keys := int64(0)
-		for end := time.Now().Add(writesWaitMax); keys == 0 && time.Now().Before(end); time.Sleep(writesPollInterval) {
-			var err error
-			if keys, err = p.size(); err != nil {
-				return err
-			}
+		keys, err := int64(0), error(nil)
+		process.Until(context.Background(), writesPollInterval, writesWaitMax, func() bool { keys, err = p.size(); return keys > 0 || err != nil })
+		if err != nil {
+			return err
 		}
 		info, err := p.src.conn.info("keyspace")
 		if err != nil {

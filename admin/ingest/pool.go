@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/client"
 	"kvorum/client/topology"
+	"kvorum/process"
 	"kvorum/proxy/move"
 	"kvorum/resp"
 )
@@ -63,22 +65,22 @@ type Pool struct {
 // storeRetryMax is how long the import waits for a cluster that does not answer questions about the entry: a failover takes less.
 const storeRetryMax = time.Minute
 
-// withRetries calls f until it succeeds, for at most storeRetryMax.
-func withRetries(f func() error) error {
-	for end := time.Now().Add(storeRetryMax); ; time.Sleep(20 * time.Millisecond) {
-		if err := f(); err == nil {
-			return nil
-		} else if strings.Contains(err.Error(), "MISCONF") { // no failover ends that
-			return wire.Failf("The migration record cannot be used: %w\n%s", err, saveAdvice)
-		} else if time.Now().After(end) {
-			return wire.Failf("The migration record cannot be used: %w", err)
-		}
+// withRetries calls f until it succeeds, for at most storeRetryMax. Once an import has changed something, ctx must not end.
+func withRetries(ctx context.Context, f func() error) (err error) {
+	cannotSave := func() bool { return strings.Contains(err.Error(), "MISCONF") } // no failover ends that
+	process.Until(ctx, 20*time.Millisecond, storeRetryMax, func() bool { err = f(); return err == nil || cannotSave() })
+	switch {
+	case err == nil:
+		return nil
+	case cannotSave():
+		return wire.Failf("The migration record cannot be used: %w\n%s", err, saveAdvice)
 	}
+	return wire.Failf("The migration record cannot be used: %w", err)
 }
 
 // ReadEntry returns the entry of the pool.
-func (p *Pool) ReadEntry() (move.Entry, error) {
-	err := withRetries(func() error {
+func (p *Pool) ReadEntry(ctx context.Context) (move.Entry, error) {
+	err := withRetries(ctx, func() error {
 		e, err := p.Store.Load()
 		if err == nil {
 			p.entry = e
@@ -158,7 +160,7 @@ func (p *Pool) checkRunIDs() error {
 
 // awaitStore waits until a new entry would reach the replicas at once. A proxy makes no connection while it sees an entry that has not.
 func (p *Pool) awaitStore() error {
-	return withRetries(func() error { return p.Store.Probe(time.Second) })
+	return withRetries(context.Background(), func() error { return p.Store.Probe(time.Second) })
 }
 
 // errOvertaken says that somebody else has changed the entry.
@@ -167,7 +169,7 @@ var errOvertaken = wire.Failf("Another import of this pool has begun, or the mig
 // change replaces the entry that was read or written last.
 func (p *Pool) change(to move.Entry) error {
 	changed := false
-	err := withRetries(func() error {
+	err := withRetries(context.Background(), func() error {
 		now, ours, err := p.Store.Change(p.entry, to)
 		if err == nil {
 			p.entry, changed = now, ours
@@ -182,7 +184,7 @@ func (p *Pool) change(to move.Entry) error {
 
 // decideOn does what change does, and makes the new entry later than the one that it replaces.
 func (p *Pool) decideOn(to move.Entry) error {
-	if err := withRetries(func() error {
+	if err := withRetries(context.Background(), func() error {
 		now, err := p.Store.Now()
 		to.DecidedMs = max(now.UnixMilli(), p.entry.DecidedMs+1) // the clocks of the nodes may differ
 		return err
@@ -435,7 +437,7 @@ func (m *mover) excludeOthers() error {
 			}
 		}
 	}
-	if _, err := m.ReadEntry(); err != nil || !m.ownsEntry() { // a later import finds these connections by their names
+	if _, err := m.ReadEntry(context.Background()); err != nil || !m.ownsEntry() { // a later import finds these connections by their names
 		return errors.Join(err, errOvertaken)
 	}
 	return eachOf(m.job.parts[0].sinks, func(k *sink) error {

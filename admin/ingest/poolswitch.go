@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"kvorum/admin/plan"
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
+	"kvorum/process"
 	"kvorum/proxy/move"
 )
 
@@ -161,16 +163,14 @@ func (m *mover) prepareEnd() error {
 // awaitProxies waits until the report of each proxy that is alive fulfils a condition, but no longer than limit. Nothing is lost if a
 // proxy is late: its requests are refused.
 func (m *mover) awaitProxies(limit time.Duration, holds func(move.Report) bool) {
-	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
+	process.Until(context.Background(), 2*time.Millisecond, limit, func() bool {
 		reports, _, err := m.Reports()
 		all := err == nil
 		for _, r := range reports {
 			all = all && (r.Age >= ReportWaitMax || holds(r))
 		}
-		if all {
-			return
-		}
-	}
+		return all
+	})
 }
 
 // secure waits until the replicas of all masters have what a part has written.
@@ -202,7 +202,7 @@ func (m *mover) end(attempt string) (again bool, err error) {
 	if !m.back {
 		closing.Origin.Replicas, closing.Origin.ReplIDs = m.Origin.Replicas, m.Origin.ReplIDs
 		closing.Origin.NodeRunIDs, closing.Origin.MasterKeys = m.Origin.NodeRunIDs, m.Origin.MasterKeys
-		if err := withRetries(func() error {
+		if err := withRetries(context.Background(), func() error {
 			now, err := m.Store.Now()
 			closing.Origin.CutoverMs = now.UnixMilli()
 			return err
@@ -262,7 +262,7 @@ func (m *mover) complete(attempt string, limit time.Time) (frozen bool, err erro
 	} else if err != nil {
 		return false, err
 	}
-	if _, err := m.ReadEntry(); err != nil || !m.ownsEntry() {
+	if _, err := m.ReadEntry(context.Background()); err != nil || !m.ownsEntry() {
 		return false, errors.Join(err, errOvertaken)
 	}
 	if m.entry.Step != move.Closing {
@@ -300,7 +300,7 @@ func (m *mover) checkLosses() error {
 // withdraw brings an attempt that has not asked for Moved to another step, and reports whether the entry is at this step and belongs to the
 // import then. If not, giveUp tells why.
 func (m *mover) withdraw(attempt string, to move.Step) bool {
-	err := withRetries(func() error {
+	err := withRetries(context.Background(), func() error {
 		e, err := m.Store.Withdraw(attempt, to)
 		if err == nil {
 			m.entry = e
@@ -411,7 +411,7 @@ func (m *mover) giveUp(cause error) error {
 		m.job.Out.Warn("*** The import has failed, and waits for up to %s to note that in the migration record. The cause: %s\n", storeRetryMax, cause)
 	})
 	defer slow.Stop()
-	_, err := m.ReadEntry()
+	_, err := m.ReadEntry(context.Background())
 	if step := m.entry.Step; err == nil && m.ownsEntry() && (step == move.Copying || step == move.Closing) {
 		if err = m.change(m.entry.With(move.GivenUp)); errors.Is(err, errOvertaken) { // a proxy was faster
 			err = nil

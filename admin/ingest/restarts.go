@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -220,7 +221,7 @@ func (p *Pool) startedSinceCutover() (func(nodeinfo.Status) bool, error) {
 		return func(nodeinfo.Status) bool { return false }, nil
 	}
 	var now time.Time // taken before the uptimes, so that the cutover seems newer rather than older
-	err := withRetries(func() (err error) { now, err = p.Store.Now(); return err })
+	err := withRetries(context.Background(), func() (err error) { now, err = p.Store.Now(); return err })
 	since := now.Sub(time.UnixMilli(origin.CutoverMs))
 	return func(s nodeinfo.Status) bool { return time.Duration(s.UptimeSec)*time.Second+move.UptimeError < since }, err
 }

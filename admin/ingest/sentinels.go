@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"net"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/client"
 	"kvorum/client/topology"
+	"kvorum/process"
 	"kvorum/proxy/move"
 )
 
@@ -180,19 +182,16 @@ func (m *mover) awaitSentinels() error {
 }
 
 // outlast waits until a time, and then until the Sentinels that the pool's file names see healthy masters.
-func (m *mover) outlast(settled time.Time) error {
-	for end := time.Now().Add(max(time.Until(settled), 0) + sentinelsWaitMax); ; time.Sleep(100 * time.Millisecond) {
-		if err := m.job.interrupted(); err != nil {
-			return err
+func (m *mover) outlast(settled time.Time) (err error) {
+	process.Until(context.Background(), 100*time.Millisecond, max(time.Until(settled), 0)+sentinelsWaitMax, func() bool {
+		if m.job.interrupted() != nil {
+			return true
 		}
-		if time.Now().Before(settled) {
-			continue
+		isOver := !time.Now().Before(settled)
+		if isOver && m.Unsettled != nil {
+			err = m.Unsettled()
 		}
-		if m.Unsettled == nil {
-			return nil
-		}
-		if err := m.Unsettled(); err == nil || time.Now().After(end) {
-			return err
-		}
-	}
+		return isOver && err == nil
+	})
+	return cmp.Or(m.job.interrupted(), err)
 }

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"iter"
@@ -16,6 +17,7 @@ import (
 	"kvorum/client/topology"
 	"kvorum/command"
 	"kvorum/command/all"
+	"kvorum/process"
 	"kvorum/resp"
 )
 
@@ -264,22 +266,19 @@ func (src *source) reach() error {
 }
 
 // reachOffset waits until the stream has been read up to an offset.
-func (src *source) reachOffset(offset int64) error {
-	for end := time.Now().Add(wire.AnswerMax); ; time.Sleep(time.Millisecond) {
+func (src *source) reachOffset(offset int64) (err error) {
+	if !process.Until(context.Background(), time.Millisecond, wire.AnswerMax, func() bool { // an interruption closes the stream
 		src.mu.Lock()
-		at, ended, err := src.offset, src.ended, src.err
-		src.mu.Unlock()
-		switch {
-		case err != nil:
-			return err
-		case at >= offset:
-			return nil
-		case ended:
-			return wire.Failf("Node %s closed its replication stream before the last writes.", src.conn.Address)
-		case time.Now().After(end):
-			return wire.Failf("Node %s has not sent its newest writes within %.0f s.", src.conn.Address, wire.AnswerMax.Seconds())
+		defer src.mu.Unlock()
+		err = src.err
+		if err == nil && src.ended && src.offset < offset {
+			err = wire.Failf("Node %s closed its replication stream before the last writes.", src.conn.Address)
 		}
+		return err != nil || src.offset >= offset
+	}) {
+		return wire.Failf("Node %s has not sent its newest writes within %.0f s.", src.conn.Address, wire.AnswerMax.Seconds())
 	}
+	return err
 }
 
 // unmoved returns an error if the node of a cluster serves other slots than at the beginning, or if one is being moved.

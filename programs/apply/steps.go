@@ -2,6 +2,7 @@ package apply
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/process"
 )
 
 const (
@@ -177,21 +179,20 @@ func (w indented) Write(lines []byte) (int, error) {
 	return len(lines), nil
 }
 
-func (r *run) showStatus(changed bool) error {
+func (r *run) showStatus(changed bool) (err error) {
 	t := r.listed[0]
-	for began := time.Now(); ; time.Sleep(statusEvery) {
-		var text strings.Builder
-		err := t.Run(&text, "status")
-		if errors.Is(err, ErrUnreachable) {
-			return fmt.Errorf("no step is left, but %s is %w", t.name, err)
-		}
-		if err != nil && changed && time.Since(began) < statusTimeout {
-			continue
-		}
-		fmt.Fprintf(r.out, "\n%s", &text)
-		if err != nil {
-			return errors.New("no step is left, but kvorum status reports problems")
-		}
-		return nil
+	var text strings.Builder
+	process.Until(context.Background(), statusEvery, statusTimeout, func() bool {
+		text.Reset()
+		err = t.Run(&text, "status")
+		return err == nil || !changed || errors.Is(err, ErrUnreachable)
+	})
+	if errors.Is(err, ErrUnreachable) {
+		return fmt.Errorf("no step is left, but %s is %w", t.name, err)
 	}
+	fmt.Fprintf(r.out, "\n%s", &text)
+	if err != nil {
+		return errors.New("no step is left, but kvorum status reports problems")
+	}
+	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/client/topology"
+	"kvorum/process"
 	"kvorum/programs/cmdline/link"
 	"kvorum/resp"
 )
@@ -167,20 +168,20 @@ func isEmpty(s nodeinfo.Status) bool {
 }
 
 // await repeats check until it returns nil, and tells the operator what it is waiting for. After the limit it returns the last error.
-func (s *session) await(limit time.Duration, check func() error) error {
+func (s *session) await(limit time.Duration, check func() error) (err error) {
 	ctx, cancel := s.within(limit)
 	defer cancel()
 	reported, reportedAt := "", time.Now()
-	for ; ; time.Sleep(askEvery) {
-		err := check()
-		if err == nil || ctx.Err() != nil {
-			return err
-		}
-		if err.Error() != reported && time.Since(reportedAt) > reportInterval {
+	process.Until(context.Background(), askEvery, process.Forever, func() bool { // the last check comes after the limit
+		err = check()
+		isOver := err == nil || ctx.Err() != nil
+		if !isOver && err.Error() != reported && time.Since(reportedAt) > reportInterval {
 			reported, reportedAt = err.Error(), time.Now()
 			s.say("Waiting: %s", reported)
 		}
-	}
+		return isOver
+	})
+	return err
 }
 
 // settled returns nil if this host's services answer, and everything that runs agrees and is in sync. Standbys do not count.

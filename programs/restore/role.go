@@ -2,6 +2,7 @@ package restore
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
+	"kvorum/process"
 )
 
 // Without a group the backup lasts only if its server stays the master.
@@ -20,18 +22,14 @@ const clusterWaitMax = 5 * time.Second
 
 // awaitCluster waits until a node that has started has heard from the others. Only then does it know whether it was replaced. The error
 // says why it may not know.
-func (s *service) awaitCluster() error {
-	for end := time.Now().Add(clusterWaitMax); time.Now().Before(end); time.Sleep(exitEvery) {
-		var info nodeinfo.ClusterStatus
-		err := s.withServer(func(c *wire.Conn) (err error) {
-			info, err = client.AskClusterStatus(c.Do)
-			return err
-		})
-		if err != nil || info.OK || info.KnownNodes == 1 {
-			return err
-		}
+func (s *service) awaitCluster() (err error) {
+	var info nodeinfo.ClusterStatus
+	ask := func(c *wire.Conn) (err error) { info, err = client.AskClusterStatus(c.Do); return err }
+	hasHeard := func() bool { err = s.withServer(ask); return err != nil || info.OK || info.KnownNodes == 1 }
+	if !process.Until(context.Background(), exitEvery, clusterWaitMax, hasHeard) {
+		return errors.New("it does not report cluster_state:ok")
 	}
-	return errors.New("it does not report cluster_state:ok")
+	return err
 }
 
 // checkRole returns an error if a cluster node that has started with the backup is a replica, and warns if that cannot be told.

@@ -1,12 +1,15 @@
 package restore
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"kvorum/process"
 )
 
 // A server that runs with other options than its file has, such as --port, is not found at the file's address. It would go on serving
@@ -31,12 +34,8 @@ func otherDump(dir string, known ...string) string {
 
 // serverStayingIn returns the process ID and the title of a server that works in a directory and does not end soon, or 0.
 func serverStayingIn(dir string) (pid int, title string) {
-	for end := time.Now().Add(exitWaitMax); ; time.Sleep(exitEvery) {
-		pid, title = serverIn(dir)
-		if pid == 0 || time.Now().After(end) {
-			return pid, title
-		}
-	}
+	process.Until(context.Background(), exitEvery, exitWaitMax, func() bool { pid, title = serverIn(dir); return pid == 0 })
+	return pid, title
 }
 
 // serverIn returns the process ID and the title of a server that works in a directory, or 0. Only root sees those of other users.

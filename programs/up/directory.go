@@ -2,6 +2,7 @@ package up
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,11 +13,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"kvorum/base/vfs"
 	"kvorum/certs"
+	"kvorum/process"
 )
 
 // Files in the directory of a deployment; each node has a directory in it.
@@ -200,18 +203,16 @@ func lockDir(dir string, say func(string, ...any)) (*locks, error) {
 	if err := program.Truncate(int64(len(id))); err != nil {
 		return nil, err
 	}
-	said := false
-	for end := time.Now().Add(endingWaitMax); ; time.Sleep(pollInterval) {
-		nodes, err := tryLock(filepath.Join(dir, nodesLock))
-		if nodes != nil || err != nil {
-			return &locks{program, nodes}, err
+	var nodes *os.File
+	notify := sync.OnceFunc(func() { say("Waiting for nodes from a previous run to save their data.") })
+	if !process.Until(context.Background(), pollInterval, endingWaitMax, func() bool {
+		nodes, err = tryLock(filepath.Join(dir, nodesLock))
+		if nodes == nil && err == nil {
+			notify()
 		}
-		if time.Now().After(end) {
-			return nil, fmt.Errorf("nodes from a previous run are still running in %s", dir)
-		}
-		if !said {
-			say("Waiting for nodes from a previous run to save their data.")
-			said = true
-		}
+		return nodes != nil || err != nil
+	}) {
+		return nil, fmt.Errorf("nodes from a previous run are still running in %s", dir)
 	}
+	return &locks{program, nodes}, err
 }

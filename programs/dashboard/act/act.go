@@ -27,6 +27,7 @@ import (
 	"kvorum/admin/text"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
+	"kvorum/process"
 	"kvorum/resp"
 )
 
@@ -302,13 +303,14 @@ const (
 
 // await adds a step that waits until done returns true. Servers that are silent meanwhile are asked again.
 func (p *planner) await(says text.Phrase, done func(ctx context.Context) (bool, error)) {
-	p.step(says, func(ctx context.Context, _ Progress) error {
-		for end := time.Now().Add(awaitMax); time.Now().Before(end) && ctx.Err() == nil; time.Sleep(awaitEvery) {
-			if ok, err := done(ctx); ok || client.IsReply(err) && !client.IsReply(err, "LOADING") {
-				return err
-			}
+	p.step(says, func(ctx context.Context, _ Progress) (err error) {
+		if !process.Until(ctx, awaitEvery, awaitMax, func() (ok bool) {
+			ok, err = done(ctx)
+			return ok || client.IsReply(err) && !client.IsReply(err, "LOADING")
+		}) {
+			return text.Say("error.waited", int(awaitMax.Seconds()))
 		}
-		return text.Say("error.waited", int(awaitMax.Seconds()))
+		return err
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"kvorum/admin/bootstrap"
 	"kvorum/client/topology"
+	"kvorum/process"
 	"kvorum/programs/kube/health"
 )
 
@@ -93,13 +94,10 @@ func (s *Setup) follow() {
 		if password := s.Variable("SENTINEL_PASSWORD"); password != "" {
 			a.User, a.Password = "", password
 		}
-		for end := time.Now().Add(sentinelWaitMax); s.err == nil; time.Sleep(sentinelAskEvery) {
-			var err error
-			if host, port, err = askForMaster(a, sentinel, name); err == nil {
-				break
-			} else if time.Now().After(end) {
-				s.Fail(fmt.Errorf("the Sentinel does not report the master: %w", err))
-			}
+		var err error
+		answers := func() bool { host, port, err = askForMaster(a, sentinel, name); return err == nil }
+		if s.err == nil && !process.Until(context.Background(), sentinelAskEvery, sentinelWaitMax, answers) {
+			s.Fail(fmt.Errorf("the Sentinel does not report the master: %w", err))
 		}
 	}
 	if host == "" {

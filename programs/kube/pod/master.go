@@ -1,6 +1,7 @@
 package pod
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"kvorum/client/replica"
 	"kvorum/client/topology"
 	"kvorum/netloop"
+	"kvorum/process"
 	"kvorum/programs/kube/container"
 	"kvorum/programs/kube/health"
 )
@@ -238,10 +240,9 @@ func download(a health.Access, host, path string) error {
 
 // removeWhenLoaded removes the RDB file of a server that never saves. At a later start the file would bring back old data.
 func removeWhenLoaded(own health.Note, path string) {
-	for ; ; time.Sleep(pollInterval) {
-		if info := askServer(own.Access, own.Host).info; info.HasRole() && !info.Persistence.Loading {
-			_ = os.Remove(path) // the next start fetches newer data if a replica has some
-			return
-		}
-	}
+	process.Until(context.Background(), pollInterval, process.Forever, func() bool {
+		info := askServer(own.Access, own.Host).info
+		return info.HasRole() && !info.Persistence.Loading
+	})
+	_ = os.Remove(path) // the next start fetches newer data if a replica has some
 }

@@ -15,6 +15,7 @@ import (
 
 	"kvorum/certs"
 	"kvorum/client"
+	"kvorum/process"
 	"kvorum/programs/kube/container"
 	"kvorum/programs/kube/health"
 	"kvorum/programs/proxy"
@@ -134,14 +135,13 @@ func outlive(args []string) error {
 	if err != nil || p.err != nil {
 		return errors.Join(p.err, errors.New("usage: kvorum pod outlive SECONDS"))
 	}
-	for end := time.Now().Add(time.Duration(seconds) * time.Second); ; time.Sleep(pollInterval) {
+	end := time.Now().Add(time.Duration(seconds) * time.Second)
+	process.Until(context.Background(), pollInterval, process.Forever, func() bool {
 		conn, err := client.Dialer{Timeout: time.Second}.Connect(context.Background(), address)
-		switch {
-		case err == nil:
+		if err == nil {
 			_ = conn.Close() // nothing was sent
-		case os.IsTimeout(err): // a busy server has not exited
-		case !time.Now().Before(end):
-			return nil
 		}
-	}
+		return err != nil && !os.IsTimeout(err) && !time.Now().Before(end) // a busy server has not exited
+	})
+	return nil
 }

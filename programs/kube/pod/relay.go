@@ -56,13 +56,12 @@ func (r *relay) run(ending context.Context, l net.Listener) {
 			r.refresh()
 		}
 	}
-	for began := time.Now(); ; time.Sleep(roleEvery) {
+	began := time.Now()
+	process.Until(context.Background(), roleEvery, process.Forever, func() bool {
 		master, term := r.refresh()
 		standsIn := term != nil && master == ""
-		if !standsIn && time.Since(began) > quietFor && r.quiet() {
-			return
-		}
-	}
+		return !standsIn && time.Since(began) > quietFor && r.quiet()
+	})
 }
 
 // count adds to the number of open connections, and returns the sum.

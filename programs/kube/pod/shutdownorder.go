@@ -9,12 +9,15 @@ package pod
 // These pods have no access to Kubernetes. Each one tells of its deletion by subscribing to a channel on the master.
 
 import (
+	"context"
 	"io"
 	"time"
 
 	"kvorum/admin/wire"
 	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
+	"kvorum/process"
 	"kvorum/programs/kube/health"
 )
 
@@ -83,21 +86,16 @@ func awaitAllEnding(subscription *wire.Conn, a health.Access, master string, ske
 		return false, err
 	}
 	defer c.Close()
-	for began := time.Now(); time.Since(began) < skewMax; time.Sleep(pollInterval) {
-		counts, err := c.Do("PUBSUB", "NUMSUB", endingChannel)
-		if err != nil {
-			return false, err
+	all := false
+	process.Until(context.Background(), pollInterval, skewMax, func() bool {
+		var info nodeinfo.Status
+		counts, errCounts := c.Do("PUBSUB", "NUMSUB", endingChannel)
+		if err = errCounts; err == nil {
+			info, err = client.AskStatus(c.Do, "replication")
 		}
-		info, err := client.AskStatus(c.Do, "replication")
-		if err != nil {
-			return false, err
-		}
-		if !info.IsMaster() || info.ReplicaCount == 0 {
-			return false, nil
-		}
-		if len(counts.Elems) == 2 && counts.Elems[1].Int > info.ReplicaCount {
-			return true, nil
-		}
-	}
-	return false, nil
+		hasReplicas := err == nil && info.IsMaster() && info.ReplicaCount > 0
+		all = hasReplicas && len(counts.Elems) == 2 && counts.Elems[1].Int > info.ReplicaCount
+		return all || !hasReplicas
+	})
+	return all, err
 }

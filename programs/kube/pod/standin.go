@@ -229,9 +229,7 @@ func (h *standIn) dismiss(ending context.Context, mayLead bool) {
 		unlabelling.Go(func() { h.keepUnlabelled(ending, unlabelRetry, unlabelEvery) })
 		process.Pause(ending, spreadTime)
 	}
-	for ending.Err() == nil && h.size > 0 && !h.repoint(mayLead) {
-		process.Pause(ending, time.Second)
-	}
+	process.Until(ending, time.Second, process.Forever, func() bool { return ending.Err() != nil || h.size <= 0 || h.repoint(mayLead) })
 	<-ending.Done()
 }
 
@@ -267,18 +265,13 @@ func (h *standIn) keepUnlabelled(ending context.Context, afterFailure, afterSucc
 // awaitReady waits until Kubernetes holds the master's pod for ready, for readyWaitMax at most. It returns false if the pod ends first.
 func (h *standIn) awaitReady(ending context.Context) bool {
 	type condition struct{ Type, Status string }
-	for began := time.Now(); time.Since(began) < readyWaitMax; {
+	isReady := process.Until(ending, time.Second, readyWaitMax, func() bool {
 		var pod struct {
 			Status struct{ Conditions []condition }
 		}
-		if h.api.get(h.api.path("api/v1", "pods/"+h.pod), &pod) == nil && slices.Contains(pod.Status.Conditions, condition{"Ready", "True"}) {
-			break
-		}
-		if !process.Pause(ending, time.Second) {
-			return false
-		}
-	}
-	return true
+		return h.api.get(h.api.path("api/v1", "pods/"+h.pod), &pod) == nil && slices.Contains(pod.Status.Conditions, condition{"Ready", "True"})
+	})
+	return isReady || ending.Err() == nil
 }
 
 // label sets masterLabel of the stand-in's pod. The value nil removes the label.
