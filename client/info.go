@@ -56,10 +56,8 @@ func (f Info) Databases() map[int]int64 {
 	sizes := map[int]int64{}
 	for name, value := range f {
 		number, isDatabase := strings.CutPrefix(name, "db")
-		rest, hasKeys := strings.CutPrefix(value, "keys=")
-		if db, err := strconv.Atoi(number); isDatabase && hasKeys && err == nil {
-			keys, _, _ := strings.Cut(rest, ",")
-			sizes[db], _ = strconv.ParseInt(keys, 10, 64) // always a number
+		if db, err := strconv.Atoi(number); isDatabase && err == nil && strings.HasPrefix(value, "keys=") {
+			sizes[db] = Pairs(value).Number("keys")
 		}
 	}
 	return sizes

@@ -210,7 +210,8 @@ func (s *Status) addNumbered(name, value string) {
 		s.Replicas = append(s.Replicas, parsePeer(strings.Clone(value)))
 	case "replica_lag":
 		if n := number(name[len(kind):]); n < int64(len(s.Replicas)) {
-			s.Replicas[n].BehindMs = parsePeer(value).BehindMs
+			seconds, _ := strconv.ParseFloat(Pairs(value)["seconds"], 64) // 0 if it is no number
+			s.Replicas[n].BehindMs = int64(seconds * 1000)
 		}
 	case "sync_member":
 		s.Group.Members = append(s.Group.Members, parsePeer(strings.Clone(value)))
@@ -225,31 +226,16 @@ func (s *Status) addNumbered(name, value string) {
 }
 
 // parsePeer reads "ip=HOST,port=PORT,...", or "HOST,PORT,STATE" of Redis before 2.8.
-func parsePeer(value string) (p Peer) {
-	parts := strings.Split(value, ",")
-	if len(parts) >= 3 && !strings.Contains(value, "=") {
+func parsePeer(value string) Peer {
+	if !strings.Contains(value, "=") && strings.Count(value, ",") >= 2 {
+		parts := strings.Split(value, ",")
 		return Peer{Host: parts[0], Port: int(number(parts[1])), State: parts[2]}
 	}
-	for _, part := range parts {
-		switch name, v, _ := strings.Cut(part, "="); name {
-		case "id":
-			p.ID = v
-		case "ip":
-			p.Host = v
-		case "port":
-			p.Port = int(number(v))
-		case "state":
-			p.State = v
-		case "offset":
-			p.Offset = number(v)
-		case "lag":
-			p.LagSec = number(v)
-		case "seconds":
-			seconds, _ := strconv.ParseFloat(v, 64) // 0 if it is no number
-			p.BehindMs = int64(seconds * 1000)
-		}
+	pairs := Pairs(value)
+	return Peer{
+		ID: pairs["id"], Host: pairs["ip"], Port: int(number(pairs["port"])), State: pairs["state"],
+		Offset: number(pairs["offset"]), LagSec: number(pairs["lag"]),
 	}
-	return p
 }
 
 // firstValue returns A of "a=A,b=B".

@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"kvorum/base/nodeinfo"
 )
 
 // Code is a kind of refusal.
@@ -165,18 +167,7 @@ type Report struct {
 
 // Parse reads what Newest has returned. ok is false if the value has no age.
 func Parse(value string) (r Report, ok bool) {
-	for pair := range strings.SplitSeq(value, ",") {
-		switch name, text, _ := strings.Cut(pair, "="); name {
-		case "seconds_ago":
-			seconds, err := strconv.ParseInt(text, 10, 64)
-			r.SecondsAgo, ok = seconds, err == nil
-		case "command":
-			r.Command = text
-		case "user":
-			r.User = text
-		case "addr":
-			r.Address = text
-		}
-	}
-	return r, ok
+	pairs := nodeinfo.Pairs(value)
+	seconds, err := strconv.ParseInt(pairs["seconds_ago"], 10, 64)
+	return Report{SecondsAgo: seconds, Command: pairs["command"], User: pairs["user"], Address: pairs["addr"]}, err == nil
 }
