@@ -48,6 +48,16 @@ func Flag[T any](set func(settings *T)) func(*T, string) error {
 	}
 }
 
+// NotEmpty returns an effect that refuses an empty value, so that an unset shell variable does not select all keys, say.
+func NotEmpty[T any](set func(settings *T, value string) error) func(*T, string) error {
+	return func(settings *T, value string) error {
+		if value == "" {
+			return &BadValue{Problem: "the value is empty"}
+		}
+		return set(settings, value)
+	}
+}
+
 // Switch returns the effect of an option of TakeFlags that is on or off.
 func Switch[T any](field func(settings *T) *bool) func(*T, string) error {
 	return func(settings *T, value string) (err error) {

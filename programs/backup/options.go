@@ -75,13 +75,7 @@ type setting = usage.Setting[options]
 var row = usage.Row[options]
 
 func text(name, value, help string, of func(*options) *string) setting {
-	return row(name, value, help, func(o *options, v string) error {
-		*of(o) = v
-		if v == "" { // an unset shell variable must not select all keys, say
-			return &usage.BadValue{Problem: "the value is empty"}
-		}
-		return nil
-	})
+	return row(name, value, help, usage.NotEmpty(func(o *options, v string) error { *of(o) = v; return nil }))
 }
 
 func flag(name, help string, of func(*options) *bool) setting {
@@ -126,7 +120,7 @@ func sections() []usage.Group[options] {
 			text("--rdb", "FILE", "write a new RDB file instead", func(o *options) *string { return &o.restore.File }),
 			row("--at", "TIME", "the newest recovery point that is not after this time: '2027-01-05 09:30 UTC', Unix time, the time of a log line, or '10m ago'", setTime),
 			flag("--before-flush", "the state just before a FLUSHALL or FLUSHDB; --at chooses among several", func(o *options) *bool { return &o.restore.BeforeFlush }),
-			row("--match", "PATTERN", "only keys that match; may be repeated. Keys that the target has stay", addPattern),
+			row("--match", "PATTERN", "only keys that match; may be repeated. Keys that the target has stay", usage.NotEmpty(addPattern)),
 			row("--databases", "N,...", "only keys of these databases", addDatabases),
 			row("--slots", "RANGE,...", "only keys of these hash slots, such as 0-5460", addSlots),
 			flag("--replace", "with --match, --databases or --slots: overwrite keys that the target has", func(o *options) *bool { return &o.restore.Replace }),

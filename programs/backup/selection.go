@@ -28,9 +28,6 @@ func ParseTime(value string) (time.Time, error) {
 }
 
 func addPattern(o *options, v string) error {
-	if v == "" { // as from an unset shell variable
-		return &usage.BadValue{Problem: "the value is empty"}
-	}
 	o.restore.Patterns = append(o.restore.Patterns, v)
 	return nil
 }

@@ -63,67 +63,63 @@ type hostOptions struct {
 
 const defaultTimeout = 10 * time.Minute
 
-func option[T any](name, value, help string, set func(*T, string) error) usage.Setting[T] {
-	return usage.Setting[T]{Option: usage.Option{Names: []string{name}, Value: value, Help: help, Common: true}, Set: set}
-}
-
 func initGroups() []usage.Group[initOptions] {
 	return []usage.Group[initOptions]{
 		{Title: "The deployment", Rows: []usage.Setting[initOptions]{
-			option("--hosts", "HOST,...", "three or more names or IP addresses, as clients and the other hosts reach them", func(o *initOptions, v string) error {
+			usage.Row("--hosts", "HOST,...", "three or more names or IP addresses, as clients and the other hosts reach them", func(o *initOptions, v string) error {
 				return addHosts(&o.hosts, v)
 			}),
-			option("--witness", "HOST", "with Sentinels and two --hosts: a small third host, which votes and has no data", setWitness),
-			option("--remove", "HOST,...", "hosts that leave, dead or alive; new names in --hosts take their places", func(o *initOptions, v string) error {
+			usage.Row("--witness", "HOST", "with Sentinels and two --hosts: a small third host, which votes and has no data", setWitness),
+			usage.Row("--remove", "HOST,...", "hosts that leave, dead or alive; new names in --hosts take their places", func(o *initOptions, v string) error {
 				return addHosts(&o.remove, v)
 			}),
-			option("--lost-site", "", "all hosts are gone for good: new ones, under any names, get the same secrets and restore the backup", usage.Flag(func(o *initOptions) { o.lostSite = true })),
-			option("--backup", "REPOSITORY", "run the continuous backup on one host, to s3://BUCKET/PREFIX or a directory", setBackup),
-			option("--backup-host", "HOST", "the data host that runs it, at either site (the last of --hosts)", setBackupHost),
-			option("--zones", "ZONE,...", "the availability zone of each host, in the order of --hosts, and then of --witness", func(o *initOptions, v string) error {
+			usage.Row("--lost-site", "", "all hosts are gone for good: new ones, under any names, get the same secrets and restore the backup", usage.Flag(func(o *initOptions) { o.lostSite = true })),
+			usage.Row("--backup", "REPOSITORY", "run the continuous backup on one host, to s3://BUCKET/PREFIX or a directory", setBackup),
+			usage.Row("--backup-host", "HOST", "the data host that runs it, at either site (the last of --hosts)", setBackupHost),
+			usage.Row("--zones", "ZONE,...", "the availability zone of each host, in the order of --hosts, and then of --witness", func(o *initOptions, v string) error {
 				o.zones = splitList(v)
 				return nil
 			}),
-			option("--sync", "", "synchronous replication, the default of a new deployment: no failover loses an acknowledged write", usage.Flag(func(o *initOptions) { o.sync = true })),
-			option("--async", "", "asynchronous replication for a new deployment: a failover can lose writes, and a shard has one replica instead of two", usage.Flag(func(o *initOptions) { o.async = true })),
-			option("--shards", "N", "masters of a cluster (one per host)", func(o *initOptions, v string) error { return setCount(&o.shards, v) }),
-			option("--maxmemory", "SIZE", "memory limit of each data server, such as 4gb (none)", setMaxMemory),
-			option("--port", "PORT", "the first client port; all other ports move with it (6379)", func(o *initOptions, v string) error { return setCount(&o.port, v) }),
-			option("--data-dir", "DIR", "where the hosts of a new deployment keep their data ("+defaultDataDir+")", setDataDir),
-			option("--app-user", "NAME", "the applications' user in a new deployment: default for clients that send only a password (app)", setAppUser),
-			option("--databases", "N", "databases of a new cluster (1)", setDatabases),
-			option("--adopt-defaults", "", "give an existing deployment the newer defaults that init lists", usage.Flag(func(o *initOptions) { o.adoptDefaults = true })),
-			option("--decline", "NAME,...", "do without these newer defaults, from now on", func(o *initOptions, v string) error { return addDefaults(&o.decline, v) }),
-			option("--adopt", "NAME,...", "adopt these newer defaults, even if they were declined", func(o *initOptions, v string) error { return addDefaults(&o.adopt, v) }),
+			usage.Row("--sync", "", "synchronous replication, the default of a new deployment: no failover loses an acknowledged write", usage.Flag(func(o *initOptions) { o.sync = true })),
+			usage.Row("--async", "", "asynchronous replication for a new deployment: a failover can lose writes, and a shard has one replica instead of two", usage.Flag(func(o *initOptions) { o.async = true })),
+			usage.Row("--shards", "N", "masters of a cluster (one per host)", func(o *initOptions, v string) error { return setCount(&o.shards, v) }),
+			usage.Row("--maxmemory", "SIZE", "memory limit of each data server, such as 4gb (none)", setMaxMemory),
+			usage.Row("--port", "PORT", "the first client port; all other ports move with it (6379)", func(o *initOptions, v string) error { return setCount(&o.port, v) }),
+			usage.Row("--data-dir", "DIR", "where the hosts of a new deployment keep their data ("+defaultDataDir+")", setDataDir),
+			usage.Row("--app-user", "NAME", "the applications' user in a new deployment: default for clients that send only a password (app)", setAppUser),
+			usage.Row("--databases", "N", "databases of a new cluster (1)", setDatabases),
+			usage.Row("--adopt-defaults", "", "give an existing deployment the newer defaults that init lists", usage.Flag(func(o *initOptions) { o.adoptDefaults = true })),
+			usage.Row("--decline", "NAME,...", "do without these newer defaults, from now on", func(o *initOptions, v string) error { return addDefaults(&o.decline, v) }),
+			usage.Row("--adopt", "NAME,...", "adopt these newer defaults, even if they were declined", func(o *initOptions, v string) error { return addDefaults(&o.adopt, v) }),
 		}},
 		{Title: "A standby site, for a cluster", Rows: []usage.Setting[initOptions]{
-			option("--standby-hosts", "HOST,...", "three or more hosts of a second site, which begins as the standby", func(o *initOptions, v string) error {
+			usage.Row("--standby-hosts", "HOST,...", "three or more hosts of a second site, which begins as the standby", func(o *initOptions, v string) error {
 				return addHosts(&o.standbyHosts, v)
 			}),
-			option("--standby-zones", "ZONE,...", "the availability zone of each of these hosts", func(o *initOptions, v string) error {
+			usage.Row("--standby-zones", "ZONE,...", "the availability zone of each of these hosts", func(o *initOptions, v string) error {
 				o.standbyZones = splitList(v)
 				return nil
 			}),
-			option("--sites", "NAME,NAME", "names of the sites of --hosts and --standby-hosts (site1,site2)", func(o *initOptions, v string) error {
+			usage.Row("--sites", "NAME,NAME", "names of the sites of --hosts and --standby-hosts (site1,site2)", func(o *initOptions, v string) error {
 				o.sites = splitList(v)
 				return nil
 			}),
 		}},
 		{Title: "TLS", Rows: []usage.Setting[initOptions]{
-			option("--renew", "", "issue new certificates for all hosts", usage.Flag(func(o *initOptions) { o.renew = true })),
-			option("--rotate-ca", "STEP", "replace the CA in three steps: trust, issue, finish", func(o *initOptions, v string) error {
+			usage.Row("--renew", "", "issue new certificates for all hosts", usage.Flag(func(o *initOptions) { o.renew = true })),
+			usage.Row("--rotate-ca", "STEP", "replace the CA in three steps: trust, issue, finish", func(o *initOptions, v string) error {
 				o.rotateCA = rotationStep(v)
 				if !slices.Contains([]rotationStep{trustNewCA, issueFromNewCA, dropOldCA}, o.rotateCA) {
 					return &usage.BadValue{Problem: "must be trust, issue or finish"}
 				}
 				return nil
 			}),
-			option("--cert-names", "NAME,...", "further names or addresses in all certificates, or HOST=NAME in one; none clears the list", addCertNames),
-			option("--certs", "DIR", "use your own ca.crt, HOST.crt and HOST.key from this directory", func(o *initOptions, v string) error {
+			usage.Row("--cert-names", "NAME,...", "further names or addresses in all certificates, or HOST=NAME in one; none clears the list", addCertNames),
+			usage.Row("--certs", "DIR", "use your own ca.crt, HOST.crt and HOST.key from this directory", func(o *initOptions, v string) error {
 				o.certs = v
 				return nil
 			}),
-			option("--no-tls", "", "send passwords and data unencrypted", usage.Flag(func(o *initOptions) { o.noTLS = true })),
+			usage.Row("--no-tls", "", "send passwords and data unencrypted", usage.Flag(func(o *initOptions) { o.noTLS = true })),
 		}},
 		{Title: "About the program", Rows: usage.About[initOptions]()},
 	}
@@ -132,10 +128,10 @@ func initGroups() []usage.Group[initOptions] {
 func hostGroups() []usage.Group[hostOptions] {
 	return []usage.Group[hostOptions]{
 		{Title: "Options", Rows: []usage.Setting[hostOptions]{
-			option("--force", "", "restart or stop even if the deployment cannot do without this host; install even if the other hosts reject the files or memory is short, or form a new cluster without its standby site; restore beside existing keys, or without unreadable shared entries", usage.Flag(func(o *hostOptions) { o.force = true })),
-			option("--revert", "", "install files from an outdated copy of the directory, although they undo later changes", usage.Flag(func(o *hostOptions) { o.revert = true })),
-			option("--keep-backup", "", "install without stopping a backup that another host is to run", usage.Flag(func(o *hostOptions) { o.keepBackup = true })),
-			option("--timeout", "SECONDS", "how long to wait until all nodes are in sync (as long as they make progress, and 600 without any)", func(o *hostOptions, v string) (err error) {
+			usage.Row("--force", "", "restart or stop even if the deployment cannot do without this host; install even if the other hosts reject the files or memory is short, or form a new cluster without its standby site; restore beside existing keys, or without unreadable shared entries", usage.Flag(func(o *hostOptions) { o.force = true })),
+			usage.Row("--revert", "", "install files from an outdated copy of the directory, although they undo later changes", usage.Flag(func(o *hostOptions) { o.revert = true })),
+			usage.Row("--keep-backup", "", "install without stopping a backup that another host is to run", usage.Flag(func(o *hostOptions) { o.keepBackup = true })),
+			usage.Row("--timeout", "SECONDS", "how long to wait until all nodes are in sync (as long as they make progress, and 600 without any)", func(o *hostOptions, v string) (err error) {
 				o.followsProgress = false
 				o.timeout, err = usage.Seconds(v)
 				if err == nil && o.timeout <= 0 {
@@ -145,7 +141,7 @@ func hostGroups() []usage.Group[hostOptions] {
 			}),
 		}},
 		{Title: "Options of restore", Rows: []usage.Setting[hostOptions]{
-			option("--at", "TIME", "the last recovery point up to this time, such as '2027-01-05 09:30 UTC' (the newest)", setRestoreTime),
+			usage.Row("--at", "TIME", "the last recovery point up to this time, such as '2027-01-05 09:30 UTC' (the newest)", setRestoreTime),
 		}},
 		{Title: "About the program", Rows: usage.About[hostOptions]()},
 	}

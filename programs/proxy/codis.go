@@ -78,10 +78,7 @@ func codisRow(names, value, help string, set func(o *options, v string) error) u
 	option := usage.Option{Names: strings.Fields(names), Value: value, Help: help, File: value == "FILE" || value == "DIR"}
 	return usage.Setting[options]{Option: option, Set: func(o *options, v string) error {
 		o.codis.newest = option.Names[len(option.Names)-1]
-		if v == "" {
-			return &usage.BadValue{Problem: "the value is empty"}
-		}
-		return set(o, v)
+		return usage.NotEmpty(set)(o, v)
 	}}
 }
 

@@ -27,12 +27,7 @@ type commandLine struct {
 }
 
 func row(name, value, help string, set func(c *commandLine, v string) error) usage.Setting[commandLine] {
-	return usage.Row(name, value, help, func(c *commandLine, v string) error {
-		if v == "" { // an unset shell variable must not turn into another comparison
-			return &usage.BadValue{Problem: "the value is empty"}
-		}
-		return set(c, v)
-	})
+	return usage.Row(name, value, help, usage.NotEmpty(set))
 }
 
 func optionGroups() []usage.Group[commandLine] {

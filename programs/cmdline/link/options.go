@@ -105,13 +105,7 @@ func (of Rows[T]) Login() []usage.Setting[T] {
 	file := usage.Setting[T]{
 		Option: usage.Option{Names: []string{"--connection"}, Value: "FILE", File: true,
 			Help: "file with addresses, credentials and TLS options; also in the variable " + fileVariable},
-		Set: func(t *T, v string) error {
-			if v == "" { // an unset shell variable must not lead to another deployment
-				return &usage.BadValue{Problem: "the value is empty"}
-			}
-			of(t).file = v
-			return nil
-		}}
+		Set: usage.NotEmpty(func(t *T, v string) error { of(t).file = v; return nil })}
 	password := of.row(passwordField)
 	password.Common = true
 	password.Set = func(t *T, v string) error { of(t).SetPassword(v); return nil }
