@@ -1,8 +1,5 @@
 package nodeinfo
 
-import (
-)
-
 // ClusterStatus is what a node says in CLUSTER INFO.
 type ClusterStatus struct {
 	OK            bool // cluster_state
