@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"kvorum/admin/backup"
@@ -74,18 +72,10 @@ const (
 
 type setting = usage.Setting[options]
 
-func row(name, value, help string, set func(*options, string) error) setting {
-	return setting{Option: usage.Option{Names: []string{name}, Value: value, Help: help, Common: true, File: value == "FILE"}, Set: set}
-}
+var row = usage.Row[options]
 
 func text(name, value, help string, of func(*options) *string) setting {
-	return row(name, value, help, func(o *options, v string) error {
-		*of(o) = v
-		if v == "" { // an unset shell variable must not select all keys, say
-			return &usage.BadValue{Problem: "the value is empty"}
-		}
-		return nil
-	})
+	return row(name, value, help, usage.NotEmpty(func(o *options, v string) error { *of(o) = v; return nil }))
 }
 
 func flag(name, help string, of func(*options) *bool) setting {
@@ -94,22 +84,12 @@ func flag(name, help string, of func(*options) *bool) setting {
 
 func duration(name, help string, lowest, highest time.Duration, of func(*options) *time.Duration) setting {
 	return row(name, "DURATION", help, func(o *options, v string) (err error) {
-		*of(o), err = parseDuration(v)
+		*of(o), err = usage.Duration(v)
 		if err != nil || *of(o) < lowest || *of(o) > highest {
-			return &usage.BadValue{Problem: fmt.Sprintf("a duration from %s to %s is expected, with one of the units s, m, h and d", backup.FormatDuration(lowest), backup.FormatDuration(highest))}
+			return &usage.BadValue{Problem: fmt.Sprintf("a duration from %s to %s is expected, with one of the units s, m, h, d and w", backup.FormatDuration(lowest), backup.FormatDuration(highest))}
 		}
 		return nil
 	})
-}
-
-const day = 24 * time.Hour
-
-func parseDuration(text string) (time.Duration, error) {
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		n, err := strconv.ParseUint(days, 10, 16)
-		return time.Duration(n) * day, err
-	}
-	return time.ParseDuration(text)
 }
 
 func setMetrics(o *options, address string) error {
@@ -128,9 +108,9 @@ func sections() []usage.Group[options] {
 			row("--from", "ADDRESS", "a server, Sentinel or cluster node; several are separated by commas", addSeeds),
 		}},
 		{Title: forRun, Rows: []setting{
-			duration("--keep", "how long recovery points are kept; the repository remembers it (14d)", time.Minute, 3650*day, func(o *options) *time.Duration { return &o.run.Keep }),
+			duration("--keep", "how long recovery points are kept; the repository remembers it (14d)", time.Minute, 3650*usage.Day, func(o *options) *time.Duration { return &o.run.Keep }),
 			flag("--shorten-now", "apply a --keep of less than half the present one at once, not after three days", func(o *options) *bool { return &o.run.ShortenNow }),
-			duration("--base-every", "time between two RDB files of a shard; a restore replays the writes since the last one (24h)", time.Second, 365*day, func(o *options) *time.Duration { return &o.run.BaseEvery }),
+			duration("--base-every", "time between two RDB files of a shard; a restore replays the writes since the last one (24h)", time.Second, 365*usage.Day, func(o *options) *time.Duration { return &o.run.BaseEvery }),
 			duration("--upload-every", "time between two uploads of the newest writes (10s)", time.Second, 5*time.Minute, func(o *options) *time.Duration { return &o.run.UploadEvery }),
 			row("--metrics", "HOST:PORT", "serve Prometheus metrics at /metrics on this address", setMetrics),
 			flag("--new-source", "the deployment replaces the one whose backup the repository has", func(o *options) *bool { return &o.run.NewSource }),
@@ -140,7 +120,7 @@ func sections() []usage.Group[options] {
 			text("--rdb", "FILE", "write a new RDB file instead", func(o *options) *string { return &o.restore.File }),
 			row("--at", "TIME", "the newest recovery point that is not after this time: '2027-01-05 09:30 UTC', Unix time, the time of a log line, or '10m ago'", setTime),
 			flag("--before-flush", "the state just before a FLUSHALL or FLUSHDB; --at chooses among several", func(o *options) *bool { return &o.restore.BeforeFlush }),
-			row("--match", "PATTERN", "only keys that match; may be repeated. Keys that the target has stay", addPattern),
+			row("--match", "PATTERN", "only keys that match; may be repeated. Keys that the target has stay", usage.NotEmpty(addPattern)),
 			row("--databases", "N,...", "only keys of these databases", addDatabases),
 			row("--slots", "RANGE,...", "only keys of these hash slots, such as 0-5460", addSlots),
 			flag("--replace", "with --match, --databases or --slots: overwrite keys that the target has", func(o *options) *bool { return &o.restore.Replace }),
