@@ -75,7 +75,9 @@ const oddSpace = "The line has a no-break space or a similar character (%s). Del
 
 // isLatin1Space reports whether text[i] is the byte 0xA0 between ASCII characters. Elsewhere it may be half a character, as in GBK.
 func isLatin1Space(text string, i int) bool {
-	return text[i] == 0xA0 && (i == 0 || text[i-1] < utf8.RuneSelf) && (i+1 == len(text) || text[i+1] < utf8.RuneSelf)
+	afterASCII := i == 0 || text[i-1] < utf8.RuneSelf
+	beforeASCII := i+1 == len(text) || text[i+1] < utf8.RuneSelf
+	return text[i] == 0xA0 && afterASCII && beforeASCII
 }
 
 // Unquoted returns a line without the text in its quotes.

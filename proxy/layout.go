@@ -44,8 +44,9 @@ func (a shard) equal(b shard) bool {
 
 // equal reports whether two layouts are known to be the same. Those of Codis never are.
 func (l *layout) equal(other *layout) bool {
-	return l.setup == other.setup && l.sharedStamp == other.sharedStamp && l.held == other.held && l.codis == nil &&
-		slices.Equal(l.standbys, other.standbys) && slices.Equal(l.slots, other.slots) && slices.EqualFunc(l.shards, other.shards, shard.equal)
+	sameKeys := l.sharedStamp == other.sharedStamp && l.held == other.held && slices.Equal(l.slots, other.slots)
+	sameServers := slices.Equal(l.standbys, other.standbys) && slices.EqualFunc(l.shards, other.shards, shard.equal)
+	return l.codis == nil && l.setup == other.setup && sameKeys && sameServers
 }
 
 // blockSlots is how many slots one element of layout.blocks stands for.

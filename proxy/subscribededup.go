@@ -199,8 +199,10 @@ func (d *dedup) caughtUp(e *backend.Subscriber, askedAt int64) {
 	}
 	before := askedAt - int64(backend.SilenceShort)
 	for _, other := range d.channels.ByBackend {
-		for d.deliverLate(other, before); stateOf(other).copies.ahead.hasBefore(before); d.deliverLate(other, before) {
-			stateOf(other).copies.ahead.pop()
+		d.deliverLate(other, before)
+		for ahead := &stateOf(other).copies.ahead; ahead.hasBefore(before); {
+			ahead.pop() // deliverLate has stopped at it
+			d.deliverLate(other, before)
 		}
 	}
 }

@@ -118,7 +118,8 @@ func parse(args []string) (*request, error) {
 	if err := r.link.Resolve(); err != nil {
 		return nil, err
 	}
-	if r.backup, err = filepath.Abs(files[0]); err != nil {
+	r.backup, err = filepath.Abs(files[0])
+	if err != nil {
 		return nil, err
 	}
 	r.config, err = filepath.Abs(r.config)

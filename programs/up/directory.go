@@ -205,13 +205,14 @@ func lockDir(dir string, say func(string, ...any)) (*locks, error) {
 	}
 	var nodes *os.File
 	notify := sync.OnceFunc(func() { say("Waiting for nodes from a previous run to save their data.") })
-	if !process.Until(context.Background(), pollInterval, endingWaitMax, func() bool {
+	ended := process.Until(context.Background(), pollInterval, endingWaitMax, func() bool {
 		nodes, err = tryLock(filepath.Join(dir, nodesLock))
 		if nodes == nil && err == nil {
 			notify()
 		}
 		return nodes != nil || err != nil
-	}) {
+	})
+	if !ended {
 		return nil, fmt.Errorf("nodes from a previous run are still running in %s", dir)
 	}
 	return &locks{program, nodes}, err

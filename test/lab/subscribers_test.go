@@ -244,7 +244,7 @@ func TestCutOfTheBusLosesAndRepeatsNoMessage(t *testing.T) {
 		p := l.deployProxied("cluster --async, app-proxy", ms)
 		masters := filter(l.Services(Server), (*Service).IsMaster)
 		subscriber, sent := p.dial("PSUBSCRIBE news*"), 0
-		exchange := func(duration time.Duration) {
+		exchange := func(duration time.Duration) { // in virtual time: how long a cut lasts decides whether the bus delays or drops
 			for end := time.Now().Add(duration); time.Now().Before(end); time.Sleep(100 * ms) {
 				for _, master := range masters {
 					sent++
