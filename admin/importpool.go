@@ -113,7 +113,7 @@ func (s *session) importPool(ctx context.Context, job *ingest.Job) error {
 	case s.source.Pool.Close:
 		return s.closeWayBack(job, p, e)
 	case s.source.Pool.Back:
-		return s.moveBack(job, p, e)
+		return s.moveBack(ctx, job, p, e)
 	case e.InCluster:
 		if _, err := s.checkMasters(job, p); err != nil {
 			return err
@@ -131,7 +131,7 @@ func (s *session) importPool(ctx context.Context, job *ingest.Job) error {
 		return nil
 	}
 	p.Leftovers, p.LeavesStrays = s.source.Pool.Leftovers, s.source.Pool.Strays == "leave"
-	return s.movePool(job, p)
+	return s.movePool(ctx, job, p)
 }
 
 // checkMigrated returns an error if the command asks for databases that the finished migration of an entry has left out.
@@ -249,7 +249,7 @@ func (s *session) dialNode(address string) (*client.Conn, error) {
 }
 
 // movePool looks for all that stands in the way, and then moves the keys to the cluster.
-func (s *session) movePool(job *ingest.Job, p *oldPool) error {
+func (s *session) movePool(ctx context.Context, job *ingest.Job, p *oldPool) error {
 	if err := p.findServers(s.DryRun); err != nil {
 		return err
 	}
@@ -279,7 +279,7 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 	if err := s.checkCommands(job, p); err != nil {
 		return err
 	}
-	reports, err := s.proxiesOf(p)
+	reports, err := s.proxiesOf(ctx, p)
 	if err != nil {
 		return err
 	}
@@ -339,9 +339,9 @@ func (s *session) adviseAfterMove(p *oldPool) {
 }
 
 // proxiesOf returns the reports of the proxies of a pool, or an error if they cannot follow a move.
-func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err error) {
+func (s *session) proxiesOf(ctx context.Context, p *oldPool) (reports map[string]move.Report, err error) {
 	p.Origin = p.Origin.With(p.Probe())
-	reports, others, err := p.AwaitProxies(p.requireProxies)
+	reports, others, err := p.AwaitProxies(ctx, p.requireProxies)
 	if err != nil {
 		return nil, err
 	}
@@ -425,7 +425,7 @@ func (s *session) listStrays(what string, strays []ingest.Stray) {
 }
 
 // moveBack moves the keys of the cluster to the old servers.
-func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
+func (s *session) moveBack(ctx context.Context, job *ingest.Job, p *oldPool, e move.Entry) error {
 	switch {
 	case !e.InCluster:
 		if e.Step == move.Moved && p.findServers(true) == nil { // the rollback may have been interrupted before it has saved
@@ -444,7 +444,7 @@ func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 	if err := p.findServers(s.DryRun); err != nil {
 		return err
 	}
-	if _, err := s.proxiesOf(p); err != nil {
+	if _, err := s.proxiesOf(ctx, p); err != nil {
 		return err
 	}
 	if err := s.checkRollback(job, p); err != nil {

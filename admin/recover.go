@@ -12,6 +12,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
+	"kvorum/process"
 )
 
 // Any node may restart or fail over while slots move. The manager's connections and its view of the cluster are outdated then, and it
@@ -102,12 +103,16 @@ func (s *session) masterAmong(shard []string) *node {
 func (s *session) settle(list []*transfer, interrupted func() bool) error {
 	known := slices.DeleteFunc(slices.Concat(s.nodes, s.unreachableNodes), func(n *node) bool { return n.Host == "" || n.Port == 0 })
 	wait := newRecoveryWait(time.Duration(s.MigrateTimeoutMs) * time.Millisecond)
-	for try := 0; ; try++ {
+	const next = "The command check shows who serves the slots. Call the command again with --resume when the cluster is healthy."
+	var err error
+	try := 0
+	for range process.Polls(s.ctx, joinPollInterval, process.Forever) {
 		// Each poll goes through another node, because any of them may be down or have an outdated view.
 		entry := &node{Node: known[try%len(known)].Node}
+		try++
 		fresh := &session{Options: s.Options}
 		fresh.Console = Console{Out: io.Discard, Err: io.Discard}
-		err := fresh.open(entry)
+		err = fresh.open(entry)
 		if err == nil {
 			err = fresh.whyUnsettled(list)
 		}
@@ -119,15 +124,14 @@ func (s *session) settle(list []*transfer, interrupted func() bool) error {
 		entry.close()
 		fresh.close()
 
-		const next = "The command check shows who serves the slots. Call the command again with --resume when the cluster is healthy."
 		if interrupted() {
-			return fmt.Errorf("*** Interrupted while the cluster recovers: %w\n%s", err, next)
+			break
 		}
 		if wait.isOver(func() map[string]nodeinfo.Status { return s.askAnew(known) }) {
 			return fmt.Errorf("*** The cluster has not recovered within %.0f s: %w\n%s", time.Since(wait.began).Seconds(), err, next)
 		}
-		time.Sleep(joinPollInterval)
 	}
+	return fmt.Errorf("*** Interrupted while the cluster recovers: %w\n%s", err, next)
 }
 
 // recoveryWait decides how long settle waits: settleWaitMax, and beyond that while nodes load or resync, up to a given timeout.

@@ -14,6 +14,7 @@ import (
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
+	"kvorum/process"
 )
 
 // The site operations keep no state. Each derives its next step from what the nodes say, so repeating one finishes an interrupted run.
@@ -151,9 +152,10 @@ func pendingf(format string, args ...any) error { return pending(fmt.Sprintf(for
 func (r *siteSession) until(advance func() error) error {
 	resyncs := func(n *plan.SiteNode) bool { return n.Info.Link.Syncing || n.Info.Persistence.Loading }
 	reportAt := time.Now().Add(siteQuiet)
-	for end := time.Now().Add(siteWaitMax); ; time.Sleep(joinPollInterval) {
+	end := time.Now().Add(siteWaitMax)
+	for range process.Polls(r.ctx, joinPollInterval, process.Forever) {
 		if r.ctx.Err() != nil {
-			return errSiteInterrupted
+			break
 		}
 		err := r.refresh()
 		if err == nil {
@@ -172,6 +174,7 @@ func (r *siteSession) until(advance func() error) error {
 			reportAt = time.Now().Add(siteWaitMax / 2)
 		}
 	}
+	return errSiteInterrupted
 }
 
 var errSiteInterrupted = errors.New("*** Interrupted. Running the command again continues from here.")

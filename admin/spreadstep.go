@@ -14,6 +14,7 @@ import (
 	"kvorum/base/serving"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
+	"kvorum/process"
 	"kvorum/rules/placement"
 )
 
@@ -99,11 +100,11 @@ func (sp *spreader) moveReplica(move placement.Move) error {
 // settle refreshes sp.now until done returns nil and the cluster has settled. A broken replica must not prevent all balancing, so in the
 // end it is enough that all masters run and the nodes agree.
 func (sp *spreader) settle(done func() error) error {
-	began, reported := time.Now(), false
+	end, reported := time.Now().Add(spreadWaitMax), false
 	var progress nodeinfo.Progress
-	for end := began.Add(spreadWaitMax); ; time.Sleep(spreadPoll) {
+	for waited := range process.Polls(sp.ctx, spreadPoll, process.Forever) {
 		if sp.ctx.Err() != nil {
-			return errors.New("*** Interrupted.")
+			break
 		}
 		if err := sp.refresh(); err != nil {
 			return err
@@ -126,11 +127,12 @@ func (sp *spreader) settle(done func() error) error {
 			sp.restless = true
 			return nil
 		}
-		if !reported && time.Since(began) > spreadWaitQuiet {
+		if !reported && waited > spreadWaitQuiet {
 			sp.printf("Waiting: %v.\n", reason)
 			reported = true
 		}
 	}
+	return errors.New("*** Interrupted.")
 }
 
 // refresh asks all nodes anew, without repeating the messages about unreachable ones.

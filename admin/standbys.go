@@ -11,6 +11,7 @@ import (
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
+	"kvorum/process"
 )
 
 // An ordinary session sets the standbys aside, without connecting to them. So no operation chooses, counts or waits for one, unless it
@@ -184,7 +185,10 @@ func (p *pair) awaitStandbys(stop func() bool) error {
 			}
 		}
 	}
-	for end := time.Now().Add(catchUpMax); !stop(); time.Sleep(joinPollInterval) {
+	for waited := range process.Polls(p.s.ctx, joinPollInterval, process.Forever) {
+		if stop() {
+			break
+		}
 		sinceMs := time.Since(w.began).Milliseconds()
 		topology.AskAll(w.nodes, func(n *node) error { return n.fetchInfo(p.s.Options, wire.DialMax) })
 		w.nodes = slices.DeleteFunc(w.nodes, func(n *node) bool { return n.conn == nil })
@@ -197,7 +201,7 @@ func (p *pair) awaitStandbys(stop func() bool) error {
 			break
 		}
 		hasStandby := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.MasterID == exposed[0].ID })
-		if !hasStandby || time.Now().After(end) {
+		if !hasStandby || waited > catchUpMax {
 			return wire.Failf("The master %s has no standby that is reachable and in sync, so the standby site could lose the keys of migrated slots. "+
 				"See kvorum cluster site status; --ignore-standbys migrates all the same.", exposed[0].address())
 		}

@@ -12,6 +12,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
+	"kvorum/process"
 	"kvorum/resp"
 	"kvorum/rules/slotmove"
 )
@@ -175,14 +176,16 @@ func (s *session) checkRevivesNothing(list []*transfer) error {
 
 // lastingStrays is straysIn without the keys that a master deletes by itself, because it has just lost their slots. Except in
 // a dry run it includes those that Redis conceals.
-func (s *session) lastingStrays(n *node, slots *slot.Set) (*stray, error) {
-	found, err := n.straysIn(slots)
-	for end := time.Now().Add(cleanupMax); err == nil && found.keys > 0 && time.Now().Before(end) && s.ctx.Err() == nil; {
-		time.Sleep(downPause)
-		before := found.keys
+func (s *session) lastingStrays(n *node, slots *slot.Set) (found *stray, err error) {
+	var shrankAt time.Duration
+	for waited := range process.Polls(s.ctx, downPause, process.Forever) {
+		before := found
 		found, err = n.straysIn(slots)
-		if err == nil && found.keys < before {
-			end = time.Now().Add(cleanupMax)
+		if err == nil && before != nil && found.keys < before.keys {
+			shrankAt = waited
+		}
+		if err != nil || found.keys == 0 || waited-shrankAt >= cleanupMax {
+			break
 		}
 	}
 	if err != nil || n.repairs || s.DryRun || s.Simulate {

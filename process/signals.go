@@ -2,6 +2,7 @@ package process
 
 import (
 	"context"
+	"iter"
 	"math"
 	"os"
 	"os/signal"
@@ -57,15 +58,27 @@ func Pause(ctx context.Context, d time.Duration) bool {
 // Forever is the timeout of a wait that only its context ends.
 const Forever time.Duration = math.MaxInt64
 
-// Until calls check at once, and again after each interval, until it returns true. It reports false if ctx ends first, or if a check
-// fails after the timeout. A wait within a cleanup, or within a change that must be finished, gets context.Background().
-func Until(ctx context.Context, interval, timeout time.Duration, check func() bool) bool {
-	for began := time.Now(); !check(); {
-		if time.Since(began) > timeout || !Pause(ctx, interval) {
-			return false
+// Polls yields the time since the loop began: at once, and again after each interval. It ends with ctx, or with the first turn that ends
+// after the timeout. A wait within a cleanup, or within a change that must be finished, gets context.Background(). So does a
+// program that does not catch Ctrl-C, which then ends it at once.
+func Polls(ctx context.Context, interval, timeout time.Duration) iter.Seq[time.Duration] {
+	return func(yield func(time.Duration) bool) {
+		for began := time.Now(); yield(time.Since(began)); {
+			if time.Since(began) > timeout || !Pause(ctx, interval) {
+				return
+			}
 		}
 	}
-	return true
+}
+
+// Until reports whether check returns true in one of the turns of Polls.
+func Until(ctx context.Context, interval, timeout time.Duration, check func() bool) bool {
+	for range Polls(ctx, interval, timeout) {
+		if check() {
+			return true
+		}
+	}
+	return false
 }
 
 // QuitEnds lets SIGQUIT do what SIGTERM does in a program that has no Process: Go would write the stacks of all

@@ -195,8 +195,9 @@ func (t *target) keepsRecord(key string) (stays bool, err error) {
 // Sentinels have replaced accepts writes for some more seconds.
 func (t *target) settle() error {
 	goals := map[string]int64{} // by replication ID
-	for began := time.Now(); ; process.Pause(t.ctx, settleEvery) {
-		current := 0
+	var current int
+	for range process.Polls(t.ctx, settleEvery, settleWithin) {
+		current = 0
 		err := t.each(func(_ int, c *client.Conn) error {
 			info, err := client.AskStatus(c.Do)
 			at := positionOf(info)
@@ -219,10 +220,9 @@ func (t *target) settle() error {
 			return errors.New("the target has failed over or moved slots meanwhile")
 		case current >= t.replicas:
 			return nil
-		case time.Since(began) > settleWithin:
-			return fmt.Errorf("the masters have all keys, but %d of their replicas have not confirmed them, so a failover would lose them", t.replicas-current)
 		}
 	}
+	return fmt.Errorf("the masters have all keys, but %d of their replicas have not confirmed them, so a failover would lose them", t.replicas-current)
 }
 
 func (t *target) finish() (int64, error) {

@@ -28,6 +28,7 @@ import (
 	"kvorum/admin/watch"
 	"kvorum/client"
 	"kvorum/client/topology/nodetable"
+	"kvorum/process"
 )
 
 // Cluster is what a cluster is to be.
@@ -170,11 +171,11 @@ const (
 
 // Repeat takes surveys of some nodes and calls step with each, until step returns nil or ctx ends. It returns the last result of step,
 // which says what it waits for.
-func (c *Cluster) Repeat(ctx context.Context, nodes []string, step func(*Survey) error) error {
+func (c *Cluster) Repeat(ctx context.Context, nodes []string, step func(*Survey) error) (err error) {
 	logged, since := "", time.Time{}
-	for ; ; time.Sleep(surveyEvery) {
+	for range process.Polls(ctx, surveyEvery, process.Forever) {
 		s := c.Survey(nodes)
-		err := step(s)
+		err = step(s)
 		s.Close()
 		switch {
 		case err == nil || ctx.Err() != nil || errors.Is(err, errOnlyStandby):
@@ -188,6 +189,7 @@ func (c *Cluster) Repeat(ctx context.Context, nodes []string, step func(*Survey)
 			c.Logf("Waiting for the cluster: %s", logged)
 		}
 	}
+	return err
 }
 
 // Warn logs risks, about which nobody could be asked.

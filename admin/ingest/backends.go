@@ -11,6 +11,7 @@ import (
 
 	"kvorum/admin/wire"
 	"kvorum/client"
+	"kvorum/process"
 	"kvorum/proxy/move"
 )
 
@@ -27,20 +28,20 @@ func (u unidentified) Error() string {
 
 // AwaitProxies returns the results of Reports as soon as they show that the proxies look for keys where the import does, or else an error
 // after ReportWaitMax. required may object to the reports of the pool's running proxies.
-func (p *Pool) AwaitProxies(required func(alive map[string]move.Report) error) (own, others map[string]move.Report, err error) {
-	for end := time.Now().Add(ReportWaitMax); ; time.Sleep(50 * time.Millisecond) { // a proxy reports once a second
-		late := time.Now().After(end)
-		if err := withRetries(context.Background(), func() (err error) { own, others, err = p.Reports(); return err }); err != nil {
+func (p *Pool) AwaitProxies(ctx context.Context, required func(alive map[string]move.Report) error) (own, others map[string]move.Report, err error) {
+	for waited := range process.Polls(ctx, 50*time.Millisecond, process.Forever) { // a proxy reports once a second
+		if err := withRetries(ctx, func() (err error) { own, others, err = p.Reports(); return err }); err != nil {
 			return nil, nil, err
 		}
 		if err = required(alive(own)); err == nil {
 			p.running = p.Probe()
 			err = p.checkProxies(own, others)
 		}
-		if err == nil || late {
-			return own, others, err
+		if err == nil || waited > ReportWaitMax {
+			break
 		}
 	}
+	return own, others, err
 }
 
 // alive returns the reports of the proxies that are running.

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 
 	"kvorum/admin/wire"
 	"kvorum/client"
+	"kvorum/process"
 	"kvorum/proxy/move"
 )
 
@@ -144,13 +146,8 @@ func (p *Pool) planLibraries(sources, targets []*reader) (*libraryPlan, error) {
 }
 
 // settled calls f again for a while if it finds that the sources have unequal libraries.
-func settled(f func() error) error {
-	const tries, pause = 10, 100 * time.Millisecond
-	err := f()
-	for try := 1; try < tries && errors.Is(err, errUnequal); try++ {
-		time.Sleep(pause)
-		err = f()
-	}
+func settled(f func() error) (err error) {
+	process.Until(context.Background(), 100*time.Millisecond, time.Second, func() bool { err = f(); return !errors.Is(err, errUnequal) })
 	return err
 }
 

@@ -143,7 +143,7 @@ func (m *mover) prepareEnd() error {
 		return err
 	}
 	m.awaitProxies(ReportWaitMax, func(r move.Report) bool { return strings.HasPrefix(r.Seen, m.name) })
-	if _, _, err := m.AwaitProxies(func(map[string]move.Report) error { return nil }); err != nil {
+	if _, _, err := m.AwaitProxies(context.Background(), func(map[string]move.Report) error { return nil }); err != nil {
 		return err
 	}
 	if !m.back { // so that the uptime of every server that is older than the import shows that it is older than the cutover

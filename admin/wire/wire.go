@@ -18,8 +18,10 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/client/replica"
+	"kvorum/process"
 	"kvorum/resp"
 )
 
@@ -102,8 +104,9 @@ func (c *Conn) Sync(r replica.Request) (replica.Start, error) {
 
 // Save has the server write a snapshot that begins after the call, and waits for its end. A running snapshot or rewrite only delays it.
 func (c *Conn) Save() (failed bool, err error) {
-	const pollInterval = 20 * time.Millisecond
-	for begun := false; ; time.Sleep(pollInterval) {
+	var info nodeinfo.Status
+	begun := false
+	for range process.Polls(context.Background(), 20*time.Millisecond, process.Forever) {
 		if !begun {
 			_, err := c.Do("BGSAVE")
 			busy := client.IsReply(err) && (strings.Contains(err.Error(), "in progress") || strings.Contains(err.Error(), "right now"))
@@ -112,9 +115,10 @@ func (c *Conn) Save() (failed bool, err error) {
 			}
 			begun = !busy
 		}
-		info, err := client.AskStatus(c.Do, "persistence")
+		info, err = client.AskStatus(c.Do, "persistence")
 		if err != nil || (begun && !info.Persistence.Saving) {
-			return info.Persistence.SaveFailed, err
+			break
 		}
 	}
+	return info.Persistence.SaveFailed, err
 }

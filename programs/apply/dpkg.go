@@ -1,10 +1,13 @@
 package apply
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
+
+	"kvorum/process"
 )
 
 const (
@@ -20,19 +23,20 @@ const (
 func (h *sshHost) installDebian() error {
 	log := command(h.scratch + "/log") // dpkg would give up halfway if its output broke
 	line := "LC_ALL=C " + command("dpkg", "--force-confdef", "--force-confold", "--install", h.uploaded()) + detached + " >" + log + " 2>&1 || ! cat " + log
-	deadline := time.Now().Add(dpkgLockTimeout)
-	for attempt := 0; ; attempt++ {
+	said := ""
+	for range process.Polls(context.Background(), dpkgRetryEvery, dpkgLockTimeout) {
+		isFirst := said == ""
 		var out strings.Builder
 		err := h.run(&out, line)
-		said := strings.TrimSpace(out.String())
+		said = strings.TrimSpace(out.String())
 		switch {
 		case !errors.As(err, new(exitStatus)) || said == "":
 			return err
-		case !strings.Contains(said, dpkgLocked) || time.Now().After(deadline):
+		case !strings.Contains(said, dpkgLocked):
 			return errors.New(said)
-		case attempt == 0:
+		case isFirst:
 			fmt.Fprintf(h.fleet.out, "Waiting up to %.0f minutes for dpkg's lock on %s: another program installs packages there.\n", dpkgLockTimeout.Minutes(), h.name)
 		}
-		time.Sleep(dpkgRetryEvery)
 	}
+	return errors.New(said)
 }

@@ -140,7 +140,7 @@ func (r *run) rebalance(t *target) error {
 // awaitNewShards waits until the masters without slots have their replicas.
 func (r *run) awaitNewShards(t *target) error {
 	reported := ""
-	for began := time.Now(); ; time.Sleep(statusEvery) {
+	for range process.Polls(context.Background(), statusEvery, newShardTimeout) {
 		now, err := t.Examine(r.installOptions(t)...)
 		switch {
 		case err != nil:
@@ -150,14 +150,13 @@ func (r *run) awaitNewShards(t *target) error {
 		case r.forceOption(t) != nil:
 			r.say("Warning: %s", now.UnreadyShard)
 			return nil
-		case time.Since(began) > newShardTimeout:
-			return fmt.Errorf("%s, so no slot was moved. Start all hosts, and repeat this command without --skip.\n"+
-				"To go on all the same, add --force %s", now.UnreadyShard, t.name)
 		case now.UnreadyShard != reported:
 			reported = now.UnreadyShard
 			r.say("Waiting: %s", reported)
 		}
 	}
+	return fmt.Errorf("%s, so no slot was moved. Start all hosts, and repeat this command without --skip.\n"+
+		"To go on all the same, add --force %s", reported, t.name)
 }
 
 func (r *run) kvorum(t *target, args ...string) error {

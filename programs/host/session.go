@@ -172,15 +172,15 @@ func (s *session) await(limit time.Duration, check func() error) (err error) {
 	ctx, cancel := s.within(limit)
 	defer cancel()
 	reported, reportedAt := "", time.Now()
-	process.Until(context.Background(), askEvery, process.Forever, func() bool { // the last check comes after the limit
-		err = check()
-		isOver := err == nil || ctx.Err() != nil
-		if !isOver && err.Error() != reported && time.Since(reportedAt) > reportInterval {
+	for range process.Polls(context.Background(), askEvery, process.Forever) { // the last check comes after the limit
+		if err = check(); err == nil || ctx.Err() != nil {
+			break
+		}
+		if err.Error() != reported && time.Since(reportedAt) > reportInterval {
 			reported, reportedAt = err.Error(), time.Now()
 			s.say("Waiting: %s", reported)
 		}
-		return isOver
-	})
+	}
 	return err
 }
 

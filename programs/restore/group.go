@@ -2,6 +2,7 @@ package restore
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 
 	"kvorum/base/nodeinfo"
 	"kvorum/config"
+	"kvorum/process"
 	"kvorum/rules/quorum"
 )
 
@@ -168,9 +170,12 @@ const (
 func (r *request) awaitGroup(s *service, file *groupFile, out io.Writer) error {
 	began, marked := time.Now(), file != nil
 	progressAt, reportedAt := began, began
-	for ; ; time.Sleep(pollInterval) {
-		info, err := s.askInfo()
-		reason := info.Group.Reason
+	var info nodeinfo.Status
+	var reason string
+	for range process.Polls(context.Background(), pollInterval, process.Forever) {
+		var err error
+		info, err = s.askInfo()
+		reason = info.Group.Reason
 		isMaster, holds := info.IsMaster(), info.Group.Holds
 		resyncs := isMaster && info.ReplicaCount >= int64(info.Group.Needed)
 		isNewMember := marked && info.Group.MemberID != "" && info.Group.MemberID != file.id
@@ -204,13 +209,14 @@ func (r *request) awaitGroup(s *service, file *groupFile, out io.Writer) error {
 			progressAt = time.Now()
 		}
 		if time.Since(progressAt) > r.timeout || time.Since(began) > max(resyncWaitMax, r.timeout) {
-			return fmt.Errorf("the backup is in place, but the group does not serve it yet: %s.\n%s", reason, nextStep(info, marked))
+			break
 		}
 		if time.Since(reportedAt) > reportInterval {
 			fmt.Fprintf(out, "Waiting: %s.\n", reason)
 			reportedAt = time.Now()
 		}
 	}
+	return fmt.Errorf("the backup is in place, but the group does not serve it yet: %s.\n%s", reason, nextStep(info, marked))
 }
 
 // nextStep says what makes the group serve the backup. info is zero if the server does not tell how it is.

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/persist/datadir"
+	"kvorum/process"
 )
 
 // To Sentinels, a restored master without a group is one that is down, and then one that has lost data. They promote a replica, whose
@@ -92,10 +94,11 @@ func (r *request) awaitRivals(s *service, found rivals) error {
 		return nil
 	}
 	began := time.Now()
-	for progressAt := began; ; time.Sleep(pollInterval) {
+	progressAt, online := began, 0
+	for range process.Polls(context.Background(), pollInterval, process.Forever) {
 		own := s.viewServer()
 		found.monitored = found.monitored || own.monitored
-		online := len(slices.DeleteFunc(slices.Clone(own.Replicas), func(p nodeinfo.Peer) bool { return p.State != "online" }))
+		online = len(slices.DeleteFunc(slices.Clone(own.Replicas), func(p nodeinfo.Peer) bool { return p.State != "online" }))
 		promoted := found.monitored && slices.ContainsFunc(s.viewReplicas(found.addresses), func(v serverView) bool { return v.IsMaster() })
 		switch {
 		case own.IsReplica() || promoted:
@@ -117,8 +120,9 @@ func (r *request) awaitRivals(s *service, found rivals) error {
 			progressAt = time.Now()
 		}
 		if time.Since(progressAt) > r.timeout+reconnectMax || time.Since(began) > max(resyncWaitMax, r.timeout) {
-			return fmt.Errorf("the backup is in place, but only %d of %d replicas have it. If Sentinels promote another one, the restore is undone",
-				online, len(found.addresses))
+			break
 		}
 	}
+	return fmt.Errorf("the backup is in place, but only %d of %d replicas have it. If Sentinels promote another one, the restore is undone",
+		online, len(found.addresses))
 }

@@ -2,6 +2,7 @@ package up
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,10 +11,10 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"kvorum/base/usage"
 	"kvorum/config"
+	"kvorum/process"
 	"kvorum/programs/safety"
 )
 
@@ -265,9 +266,11 @@ func (r *request) down(out io.Writer) error {
 		if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
 			return fmt.Errorf("process %d: %w", pid, err)
 		}
-		for now := pid; now == pid; time.Sleep(pollInterval) {
-			if now, err = runningAs(dir); err != nil {
+		for range process.Polls(context.Background(), pollInterval, process.Forever) {
+			if now, err := runningAs(dir); err != nil {
 				return err
+			} else if now != pid {
+				break
 			}
 		}
 		fmt.Fprintf(out, "Stopped. The data remains in %s.\n", dir)
