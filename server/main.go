@@ -24,7 +24,7 @@ import (
 
 // Release is the newest release of kvorum. The Makefile reads this line for the package and the image, and make reference copies the
 // number to the charts.
-const Release = "0.5.0"
+const Release = "0.6.0"
 
 // Version is kvorum's own version; the Makefile sets it for releases.
 var Version = Release
