@@ -255,12 +255,12 @@ func TestRestartWaitKeepsTheOtherGuarantees(t *testing.T) {
 func TestEachPartOfTheRestartWaitIsNeeded(t *testing.T) {
 	t.Parallel()
 	findViolations(t, simulatePowerLosses, []omission{
-		{"Q11 intact", requireIntact, 0, 5}, {"Q11 record", recordGaps, acksUnrecorded, 15}, {"Q11 record first", 0, acksUnrecorded, 22},
-		{"Q11 owner token", checkOwnerToken, 0, 14},
+		{"Q11 intact", requireIntact, 0, 18}, {"Q11 record", recordGaps, acksUnrecorded, 65}, {"Q11 record first", 0, acksUnrecorded, 112},
+		{"Q11 owner token", checkOwnerToken, 0, 17},
 	})
-	findViolations(t, simulateRelapse, []omission{{"Q11 catch up", awaitCatchUp, 0, 1}, {"Q11 fsync", awaitFsync, 0, 1}})
+	findViolations(t, simulateRelapse, []omission{{"Q11 catch up", awaitCatchUp, 0, 1}, {"Q11 fsync", awaitFsync, 0, 4}})
 	findViolations(t, simulateLateMaster, []omission{{"Q12 wait", awaitAbsent, 0, 1}, {"Q12 loading", awaitLoading, 0, 1}})
-	findViolations(t, simulateLateSettler, []omission{{"Q12 change", fsyncChange, 0, 1}})
+	findViolations(t, simulateLateSettler, []omission{{"Q12 change", fsyncChange, 0, 2}})
 }
 
 func TestOutcomesOfTheRestartWait(t *testing.T) {

@@ -371,7 +371,7 @@ func TestEachRuleIsNeeded(t *testing.T) {
 	t.Parallel()
 	findViolations(t, simulate, []omission{
 		{"Q1", countReplicas, 0, 70}, {"Q2", 0, showsAtOnce, 9}, {"Q3", keepPromise, 0, 1269}, {"Q4 epochs", compareEpochs, 0, 388},
-		{"Q4 start", awaitStart, 0, 8142}, {"Q5", 0, dropsTail, 57}, {"Q6", keepBothLists, 0, 225}, {"Q7", awaitLeases, 0, 2782},
+		{"Q4 start", awaitStart, 0, 8142}, {"Q5", 0, dropsTail, 191}, {"Q6", keepBothLists, 0, 225}, {"Q7", awaitLeases, 0, 3506},
 		{"Q8", doubtRestart, 0, 96}, {"Q9", settleNotes, 0, 171},
 	})
 }

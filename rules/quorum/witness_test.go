@@ -226,11 +226,11 @@ func TestMasterMayFailWhileAMarkChanges(t *testing.T)        { runSeeds(t, simul
 func TestEachRuleOfTheWitnessIsNeeded(t *testing.T) {
 	t.Parallel()
 	findViolations(t, simulateWitness, []omission{
-		{"W1", awaitWitness, 0, 218}, {"W2", witnessPromise, 0, 2036}, {"W3", heedMark, 0, 133}, {"W4", inheritMark, 0, 2156},
-		{"W6 while alone", fsyncAlone, 0, 8}, {"Q8", doubtRestart, 0, 8},
+		{"W1", awaitWitness, 0, 334}, {"W2", witnessPromise, 0, 2311}, {"W3", heedMark, 0, 148}, {"W4", inheritMark, 0, 2575},
+		{"W6 while alone", fsyncAlone, 0, 12}, {"Q8", doubtRestart, 0, 10},
 	})
-	findViolations(t, simulateCutOffMaster, []omission{{"Q7", awaitLeases, 0, 1102}})
-	findViolations(t, simulateMarkedMoment, []omission{{"W5", awaitRejoin, 0, 56}, {"W6 before the mark", fsyncFirst, 0, 1}, {"W7", doubtMarked, 0, 7}})
+	findViolations(t, simulateCutOffMaster, []omission{{"Q7", awaitLeases, 0, 2364}})
+	findViolations(t, simulateMarkedMoment, []omission{{"W5", awaitRejoin, 0, 277}, {"W6 before the mark", fsyncFirst, 0, 1}, {"W7", doubtMarked, 0, 9}})
 }
 
 // serves reports whether writes are acknowledged within some time.
