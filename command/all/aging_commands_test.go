@@ -10,6 +10,7 @@ import (
 	"kvorum/command"
 	"kvorum/data/object"
 	"kvorum/engine/enginetest"
+	"kvorum/internal/need"
 	"kvorum/resp"
 )
 
@@ -60,7 +61,11 @@ func TestAgingOfEachCommand(t *testing.T) {
 	})
 
 	// To read Go's heap takes a garbage collection. So the commands are checked together, and one by one only to name the one that leaks.
-	if !t.Run("heap", func(t *testing.T) { checkProcess(t, p, searches...) }) {
+	together := func(t *testing.T) {
+		need.Long(t) // bounded growth, as of the timer wheels, can take a minute to tell from a leak
+		checkProcess(t, p, searches...)
+	}
+	if !t.Run("heap", together) {
 		eachCommand(t, searches, func(t *testing.T, search *trialSearch) { checkProcess(t, p, search) })
 	}
 }
