@@ -36,6 +36,9 @@ import (
 // The target is told first that it owns a slot: if it crashed after the others had been told, nobody would
 // serve the slot. The source then deletes what it still has of the slot. So the slot must be empty in every
 // database of the source.
+//
+// An open slot only goes forward. Clients create its new keys at the target, so SETSLOT STABLE would hide them, even if no key has
+// been migrated. A batch is therefore finished after Ctrl-C, and its rest stays open after a failure.
 
 const (
 	openSlots     = 32                    // slots in one batch
@@ -123,7 +126,7 @@ func (n *node) pipeline(requests []byte, count int) error {
 }
 
 // move moves slots with their keys. moved is called after each slot with the number of its keys. stop is
-// asked before each slot; if it returns true the rest stays where it is.
+// asked before each batch; if it returns true the rest stays where it is.
 func (p *pair) move(slots []int, stop func() bool, moved func(slot, keys int)) error {
 	for batch := range slices.Chunk(slots, openSlots) {
 		if err := p.awaitStandbys(stop); err != nil || stop() {
@@ -146,9 +149,6 @@ func (p *pair) move(slots []int, stop func() bool, moved func(slot, keys int)) e
 		done := 0
 		var failure error
 		for _, number := range batch {
-			if stop() {
-				break
-			}
 			count, err := p.empty(number)
 			if err != nil {
 				failure = err
@@ -157,19 +157,8 @@ func (p *pair) move(slots []int, stop func() bool, moved func(slot, keys int)) e
 			moved(number, count)
 			done++
 		}
-		if err := p.assign(batch[:done]); err != nil {
-			return errors.Join(failure, err)
-		}
-		if failure != nil {
-			done++ // the slot that has failed stays open: both nodes have keys of it
-		}
-		if rest := batch[min(done, len(batch)):]; len(rest) > 0 {
-			if err := errors.Join(failure, p.from.setSlots(rest, "STABLE", ""), p.to.setSlots(rest, "STABLE", "")); err != nil {
-				return err
-			}
-		}
-		if failure != nil {
-			return failure
+		if err := errors.Join(failure, p.assign(batch[:done])); err != nil {
+			return err
 		}
 		p.open = nil
 	}

@@ -45,7 +45,7 @@ func serves(v *cluster.View, s int) bool { return v.Owner(s) == v.Self }
 func warnOfReturn(c *command.Ctx, s int) {
 	if v := c.Host.Cluster.View(); c.Host.InGroup() && v.Migrating[s] != nil && serves(v, s) {
 		c.Host.Server.Log(fmt.Sprintf("CLUSTER SETSLOT %d STABLE ends a slot migration. Clients no longer see keys of the slot that are on "+
-			"node %s, despite min-sync-replicas. 'kvorum cluster fix' brings such keys back.", s, v.Migrating[s].ID))
+			"node %s, despite min-sync-replicas. 'kvorum cluster fix --misplaced move' brings such keys back.", s, v.Migrating[s].ID))
 	}
 }
 
