@@ -16,8 +16,9 @@ keeps its mode and its nodes.
 Each cluster node has a proxy port (its port + 250) for clients that are not
 cluster-aware. The kind proxy is a cluster with kvorum proxy in front of it.
 With sentinel and replication, the master endpoint (first port + 250) follows
-the master through failovers. The directive --requirepass also configures
-replicas, Sentinels and the proxy, and makes the dashboard require a login.
+the master through failovers. Sentinels listen on the first port + 20000 and up.
+The directive --requirepass also configures replicas, Sentinels and the proxy,
+and makes the dashboard require a login.
 Directives override the nodes' configuration files. The directory keeps them for
 later starts, until others of the same names replace them, or --forget removes
 them. They then yield to what CONFIG REWRITE or you write into those files, and
