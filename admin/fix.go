@@ -284,7 +284,8 @@ func (b *broken) isUnderWay() bool {
 }
 
 // complete finishes a migration that is under way, because in that direction clients see all keys at every moment. The keys go back
-// only if the target cannot take the rest, and never under min-sync-replicas: until they have arrived, clients miss them.
+// only by force if the target cannot take the rest, and never under min-sync-replicas: until they have arrived, clients miss them, and
+// what they write conflicts with them.
 //
 // COMPAT: fix-direction: redis-cli first gives the slot to the node with most of its keys.
 func (s *session) complete(b *broken) error {
@@ -308,6 +309,11 @@ func (s *session) complete(b *broken) error {
 		s.warn("\n%s\n", err)
 	}
 
+	if !s.Force {
+		return wire.Failf("%s cannot take all keys of slot %d. The slot stays open, and clients still see its keys.\n"+
+			"Give that node the memory, permissions or databases that it lacks, and repeat the command. "+
+			"To move the keys back instead, stop all clients and add %s.", to.address(), b.slot, s.forceOption())
+	}
 	s.warn("*** %s cannot take all keys of slot %d, so the migration is undone.\n", to.address(), b.slot)
 	b.owner = from
 	if err := from.setSlots([]int{b.slot}, "STABLE", ""); err != nil {

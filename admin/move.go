@@ -64,7 +64,7 @@ type pair struct {
 
 	standbys standbyWatch
 
-	note func(text string) // shows a message of moveWhole
+	note func(text string) // shows a message of a transfer
 }
 
 // newPair connects to both nodes.
@@ -146,9 +146,13 @@ func (p *pair) move(slots []int, stop func() bool, moved func(slot, keys int)) e
 		if p.held, err = p.from.databases(); err != nil { // from now on no new keys come to the slots
 			return err
 		}
-		done := 0
+		done, stopping := 0, false
 		var failure error
 		for _, number := range batch {
+			if !stopping && stop() {
+				stopping = true
+				p.note(fmt.Sprintf("*** Stopping after the %d slots that are open between %s and %s.\n", len(batch)-done, p.from.address(), p.to.address()))
+			}
 			count, err := p.empty(number)
 			if err != nil {
 				failure = err

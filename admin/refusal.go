@@ -60,5 +60,7 @@ func (s *session) refuseGrave(findings plan.Findings) error {
 	if grave == nil {
 		return nil
 	}
-	return &Refusal{Findings: grave, override: cmp.Or(s.ForceOption, "--force")}
+	return &Refusal{Findings: grave, override: s.forceOption()}
 }
+
+func (o *Options) forceOption() string { return cmp.Or(o.ForceOption, "--force") }

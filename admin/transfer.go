@@ -118,18 +118,26 @@ func (s *session) persevere(list []*transfer, display style, interrupted func() 
 		case err == nil:
 			return nil
 		case interrupted(), errors.As(err, new(cancelled)), fruitless >= fruitlessMax:
-			return err
+			return adviseOnOpen(err, list)
 		case isLoading(err):
 			s.warn("\n*** A node is loading data, as a new replica does. The command continues.\n")
 			continue
 		case !s.disturbedSoon(interrupted) && !recovers: // after a disturbance nodes refuse for a while, for many reasons
-			return err
+			return adviseOnOpen(err, list)
 		}
 		if !errors.Is(err, errDisturbed) {
 			s.warn("\n%s\n", err)
 		}
 		s.warn("*** A node has restarted, failed over or stopped answering. The command continues when the cluster has recovered.\n")
 	}
+}
+
+// adviseOnOpen adds the next step to the error of some transfers, if MIGRATE has left slots open.
+func adviseOnOpen(err error, list []*transfer) error {
+	if !slices.ContainsFunc(list, func(t *transfer) bool { return len(t.open) > 0 }) {
+		return err
+	}
+	return fmt.Errorf("%w\n*** Some slots stay open. Remove the cause, then finish them with the command fix, or with --resume.", err)
 }
 
 // attempt carries out transfers until one of them fails, and returns how many slots have moved.

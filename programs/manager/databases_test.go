@@ -381,6 +381,9 @@ func TestRepairsKeepTheKeysOfTheOldOwner(t *testing.T) {
 		}
 		v.open[0][0], v.open[1][0] = "->-", "-<-"
 		out, status := v.manage("fix")
+		if databases == 1 && strings.Contains(out, "add --force") { // the keys have to go back
+			out, status = v.manage("fix", "--force")
+		}
 		v.mu.Lock()
 		owner := v.owner[0][0]
 		if have := len(v.in(owner, "", 0)); status != 0 || have != 700 || owner != v.owner[1][0] || (owner == 1) != (databases == 16) {

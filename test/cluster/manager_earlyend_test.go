@@ -62,6 +62,9 @@ func TestReshardingThatEndsEarlyHidesNoKey(t *testing.T) {
 			}
 
 			if cause != "Interrupted" {
+				if !strings.Contains(err.Error(), "Some slots stay open") {
+					t.Errorf("the error has no advice: %v", err)
+				}
 				mustManage(t, true, "fix", from.address(), "--replace", "--yes")
 			}
 			settled(c, 3)

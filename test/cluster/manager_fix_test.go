@@ -187,14 +187,15 @@ func TestFixHidesNoKeyThatANodeRefuses(t *testing.T) {
 	for _, n := range c.Masters {
 		n.Must("ACL", "SETUSER", "default", "-restore-asking")
 	}
-	wantManager(t, 1, "NOPERM", "fix", source.address())
+	wantManager(t, 1, "NOPERM", "fix", source.address(), "--force")
 	says(t, source, "left", "GET", key)
 	if have := source.Ask("GET", key+"1"); !strings.Contains(have, "ASK 7") {
 		t.Errorf("a key that has moved: %s", have)
 	}
 
 	source.Must("ACL", "SETUSER", "default", "+@all")
-	wantManager(t, 0, "the migration is undone", "fix", source.address())
+	wantManager(t, 1, "stop all clients and add --force", "fix", source.address()) // they would miss the keys on their way back
+	wantManager(t, 0, "the migration is undone", "fix", source.address(), "--force")
 	says(t, source, "3", "EXISTS", key, key+"1", key+"2")
 }
 
