@@ -238,8 +238,9 @@ func processes[P Process](kind string, all []P) (list []topology.Process) {
 
 func showLogs[P Process](t testing.TB, kind string, all []P) {
 	for i, p := range all {
-		table, _ := sender(p)("CLUSTER", "NODES") // an error outside of a cluster
-		t.Logf("%s %d:\n%s\n%s", kind, i, table.Str, p.Log())
+		table, _ := sender(p)("CLUSTER", "NODES")   // an error outside of a cluster
+		info, _ := sender(p)("INFO", "replication") // says what a group waits for, which its log says only once
+		t.Logf("%s %d:\n%s\n%s\n%s", kind, i, table.Str, info.Str, p.Log())
 	}
 }
 
