@@ -11,6 +11,7 @@ import (
 	"kvorum/data/mem"
 	"kvorum/data/object"
 	"kvorum/engine/upkeep"
+	"kvorum/internal/need"
 	"kvorum/internal/samples"
 	"kvorum/internal/seed"
 )
@@ -193,6 +194,7 @@ func TestSweepEndsWhenNothingChanges(t *testing.T) {
 }
 
 func TestValuesAreCompressedBeforeKeysAreEvicted(t *testing.T) {
+	need.Long(t)
 	for _, policy := range []upkeep.Policy{upkeep.NoEviction, upkeep.AllKeysLRU} {
 		const limit, fit = 2 << 20, 12_000 // the plain values take twice the limit
 		c := newSqueezed(t)
@@ -295,6 +297,7 @@ func TestNoClientPaysForALoweredLimit(t *testing.T) {
 }
 
 func TestValuesAreCompressedWhileFlushedDataAreFreed(t *testing.T) {
+	need.Long(t)
 	c := newSqueezed(t)
 	c.fill(10_000, func(key string, n int) []string {
 		for _, line := range []string{"SELECT 1", "SET a b", "FLUSHDB ASYNC", "SELECT 0"} {

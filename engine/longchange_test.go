@@ -13,6 +13,7 @@ import (
 	"kvorum/data/keyspace"
 	"kvorum/data/object"
 	"kvorum/engine"
+	"kvorum/internal/need"
 	"kvorum/resp"
 )
 
@@ -132,6 +133,7 @@ var longChanges = []struct{ kind, line string }{
 // A command that changes a large value does and tells in slices what it does and tells in
 // one piece. Until it is over others see the value as it was.
 func TestLongChangesAreThoseOfOnePiece(t *testing.T) {
+	need.Long(t)
 	amid := 0
 	for _, c := range longChanges {
 		t.Run(c.line, func(t *testing.T) {

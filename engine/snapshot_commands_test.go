@@ -15,6 +15,7 @@ import (
 	"kvorum/data/aof"
 	"kvorum/data/rdb"
 	"kvorum/engine"
+	"kvorum/internal/need"
 	"kvorum/internal/seed"
 )
 
@@ -141,6 +142,7 @@ func groupFacts(ask func(...string) string, k string) (out string) {
 }
 
 func TestSnapshotAsCommands(t *testing.T) {
+	need.Long(t)
 	seed := seed.Of(t)
 	for round := range uint64(4) {
 		m := clock.NewManual(1_700_000_000_000)

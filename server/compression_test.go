@@ -59,6 +59,7 @@ func wantAllWithinLimit(t *testing.T, c *servertest.Conn, digest string) {
 }
 
 func TestCompressedServerStartsAgainWithinItsLimit(t *testing.T) {
+	need.Long(t)
 	skipIfShort(t)
 	for name, lines := range map[string][]string{"RDB": nil, "AOF": {"appendonly yes", "auto-aof-rewrite-percentage 0"}} {
 		t.Run(name, func(t *testing.T) {
@@ -171,6 +172,7 @@ func startCrowdedMaster(t *testing.T) (*servertest.Instance, string) {
 }
 
 func TestReplicasOfCompressedServerStayWithinItsLimit(t *testing.T) {
+	need.Long(t)
 	skipIfShort(t)
 	in, port := startCrowdedMaster(t)
 	master := in.Dial()

@@ -6,12 +6,16 @@ import (
 	"testing"
 
 	"kvorum/data/object"
+	"kvorum/internal/need"
 	"kvorum/internal/seed"
 )
 
 // Between two parts of a walk over a shard the table grows and shrinks. Each key that is
 // there all the time must be visited exactly once all the same: KEYS replies what is visited.
-func TestScanPartVisitsKeysOnce(t *testing.T) { inBothForms(t, testScanPartVisitsKeysOnce) }
+func TestScanPartVisitsKeysOnce(t *testing.T) {
+	need.Long(t)
+	inBothForms(t, testScanPartVisitsKeysOnce)
+}
 
 func testScanPartVisitsKeysOnce(t *testing.T) {
 	seed := seed.Of(t)

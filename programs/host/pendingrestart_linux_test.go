@@ -6,6 +6,8 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+
+	"kvorum/internal/need"
 )
 
 // wantAwaiting checks, in a new session, which services await a restart: now, or after an installation of the host's directory.
@@ -27,6 +29,7 @@ func (h *fakeHost) wantAwaiting(beforehand bool, want ...service) {
 }
 
 func TestAwaitingRestart(t *testing.T) {
+	need.Long(t)
 	h := newFleet(t).init("sentinel --maxmemory 20mb")[0]
 	server, watcher, source := h.own()[0], h.own()[1], directory{path: h.source}
 	edit := func(oldNew ...string) {

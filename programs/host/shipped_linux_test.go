@@ -19,7 +19,11 @@ import (
 	"kvorum/internal/need"
 )
 
-func TestShippedSynchronousSentinels(t *testing.T) { liveThrough(t, "sentinel --sync") }
+func TestShippedSynchronousSentinels(t *testing.T) {
+	need.Long(t)
+	liveThrough(t, "sentinel --sync")
+}
+
 func TestShippedCluster(t *testing.T) {
 	need.Long(t)
 	liveThrough(t, "cluster --async")

@@ -129,6 +129,7 @@ func TestApplyContinuesWhenTheLeavingHostLosesPower(t *testing.T) {
 }
 
 func TestApplyRefusesAnEditedPortOrTLS(t *testing.T) {
+	need.Long(t)
 	runEach(t, asynchronous, func(l *Lab, kind string) {
 		data := l.deployForChanges(kind)
 		path := l.Path("deployment.json")

@@ -8,11 +8,14 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"kvorum/internal/need"
 )
 
 // kvorum host install on new, replaced and purged hosts.
 
 func TestHostsFormAtOnceAndSurviveReplacementAndRestart(t *testing.T) {
+	need.Long(t)
 	runEach(t, []string{"cluster --async", "sentinel"}, func(l *Lab, args string) {
 		l.Deploy(args)
 		a, b, c := l.Hosts[0], l.Hosts[1], l.Hosts[2]

@@ -5,6 +5,8 @@ package lab
 import (
 	"testing"
 	"time"
+
+	"kvorum/internal/need"
 )
 
 // Sentinels choose a replica, and its synchronous group does not elect it.
@@ -16,6 +18,7 @@ func (l *Lab) awaitRefusal() {
 }
 
 func TestRefusedPromotionDoesNotDelayTheNextFailover(t *testing.T) {
+	need.Long(t)
 	runEach(t, synchronous, func(l *Lab, args string) {
 		writes, a, b, c := l.deployUnderWrites(args)
 		a.SetCut(b.Machine, true)

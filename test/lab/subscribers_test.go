@@ -13,6 +13,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/internal/need"
 	"kvorum/resp"
 	"kvorum/test/lab/network"
 )
@@ -442,6 +443,7 @@ func TestPlannedFailoverKeepsAllMessages(t *testing.T) {
 
 // Nor does the migration of slots, also to a master that has none.
 func TestReshardingKeepsAllMessages(t *testing.T) {
+	need.Long(t)
 	runEach(t, proxyRoutes[1:], func(l *Lab, route string) {
 		p := l.deployProxied(route, ms)
 		first := p.masterOf("{b}")

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"kvorum/client/topology"
+	"kvorum/internal/need"
 )
 
 // One replica of each orphaned shard wins its group's election after the restart wait, but gets no votes. The operator may name either.
 func TestTakeoverWorksAtEitherMember(t *testing.T) {
+	need.Long(t)
 	for _, leads := range []bool{false, true} {
 		t.Run(fmt.Sprint("leads=", leads), func(t *testing.T) {
 			Run(t, func(l *Lab) {

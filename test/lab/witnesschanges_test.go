@@ -37,6 +37,7 @@ func (l *Lab) restartUnderWrites() {
 }
 
 func TestWitnessDeploymentStopsOneHostAtATime(t *testing.T) {
+	need.Long(t)
 	runEach(t, witnessed, func(l *Lab, args string) {
 		data := l.deployForChanges(args)
 		l.useProxyPort()

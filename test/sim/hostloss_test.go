@@ -3,6 +3,8 @@ package sim
 import (
 	"fmt"
 	"testing"
+
+	"kvorum/internal/need"
 )
 
 // Three shards on three hosts, with cluster-spread-first-delay as kvorum init writes it.
@@ -56,6 +58,7 @@ func TestHostsFailOneAfterAnother(t *testing.T) {
 }
 
 func TestCrashingHostGetsMastersBackQuicklyOnlyOnce(t *testing.T) {
+	need.Long(t)
 	forEachHostLayout(t, func(r *ring) {
 		r.loseHost("A")
 		r.awaitSpread(11_000)

@@ -279,6 +279,7 @@ func TestIdleClusterChecksNoHost(t *testing.T) {
 
 // Nodes of other servers get the gossip that they understand, and they learn as soon as all others who has vanished.
 func TestLargeClustersWithOtherServers(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	c := newCrowd(t, 120)
 	for i := 0; i < len(c.nodes); i += 4 {

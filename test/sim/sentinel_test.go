@@ -408,6 +408,7 @@ func (g *guard) starve(waitMs int) {
 // Nine Sentinels run for some milliseconds at a time only, and then wait for a processor for up to 1.5 s, so many of them
 // begin a failover before they hear of each other. They do not split their votes again and again.
 func TestStarvedSentinelsAgreeSoon(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	const rings = 25
 	total := 0

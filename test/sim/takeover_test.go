@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"kvorum/base/slot"
+	"kvorum/internal/need"
 	"kvorum/rules/cluster/bus"
 )
 
@@ -100,6 +101,7 @@ func TestOnlyOwnDataCount(t *testing.T) {
 // somebody last heard the master, whatever has happened to the other nodes, and whatever time their hosts believe it is.
 // Before that, it gives the master as long to come back as data are valid.
 func TestAgeOfLoadedData(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	const longer = 10*clusterTimeout + 10_000 + 5000 // for how long data are valid, and some more
 	for name, c := range map[string]struct {
@@ -192,6 +194,7 @@ func TestMasterTakesItsSlotsBack(t *testing.T) {
 // An operator who asks a replica a second time to take over, while the votes for the first time are on their way, loses no
 // write (C5).
 func TestTakeoverAskedForTwice(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	for seed := range pinnedSeeds(200) {
 		r := newCluster(t, seed+1, 3, 1)
@@ -279,6 +282,7 @@ func TestMasterRestoredAsReplica(t *testing.T) {
 
 // Half of all masters fail at once, and each one is replaced by a replica of its own.
 func TestHalfOfAllMastersFail(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	for seed := range uint64(4) {
 		masters := 5 + int(seed)*2
