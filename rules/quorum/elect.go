@@ -350,6 +350,8 @@ func (m *Machine) promise(epoch Epoch, saved, failed func()) {
 	save := func() {
 		s := m.state
 		s.Promise = epoch
+		// The winner will add members. A founder that took them for a sign of an old file would give up the ID that the group needs.
+		s.FounderOnly = s.FounderOnly && epoch.By == s.ID
 		m.save(s, saved, failed)
 	}
 	m.stop(func() { m.ensureReplID(save) })

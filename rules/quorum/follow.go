@@ -234,7 +234,9 @@ func (m *Machine) pollAnswered(e *Answered) {
 		f.pollAt = m.now + searchMs
 	case a.Standing == Leads && f.port == f.master.Port && a.At.Port != f.port: // CONFIG SET port: only old connections still work
 		m.redirect(Address{f.master.Host, a.At.Port})
-	case a.Standing == Leads || a.Standing == Follows && a.Group.member(m.state.ID) == nil:
+	case a.Standing == Leads:
+		m.join(a)
+	case a.Standing == Follows && a.Group.member(m.state.ID) == nil && !f.redirected: // only an order makes a replica of a replica
 		m.join(a)
 	case a.Standing == Elects && a.Promise == m.state.Promise:
 		f.heard, f.heardAt, f.trouble = true, m.now, f.master.String()+" holds an election"

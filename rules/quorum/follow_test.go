@@ -59,3 +59,50 @@ func TestFullDiskIsNotBlamedOnTheMaster(t *testing.T) {
 		t.Error(trouble)
 	}
 }
+
+// carryOut gives a machine an event, and lets all its actions succeed.
+func carryOut(m *Machine, e Event) {
+	m.Step(2, m.view, e)
+	for m.next != nil {
+		m.Step(2, m.view, Done{})
+	}
+	m.Take()
+}
+
+// A founder stalls before its first replica is a member, and that replica wins an election. The only list still consists of the founder.
+func TestFounderKeepsItsIDAfterAnotherServersElection(t *testing.T) {
+	for _, promises := range []bool{true, false} {
+		m := New(Config{K: 1, LeaseMs: leaseMs}, State{}, 1)
+		m.view = View{Empty: true, ReplID: "h"}
+		carryOut(m, Started{})
+		id, group, epoch := m.state.ID, m.state.Group, Epoch{2, "winner"}
+		if promises {
+			carryOut(m, Asked{Call: 1, Message: Message{Kind: Prepare, ID: epoch.By, Promise: epoch, Group: group}})
+		}
+
+		group.Epoch, group.Version, group.Members = epoch, group.Version+2, []Member{group.Members[0], {ID: epoch.By}}
+		carryOut(m, Asked{Call: 2, Message: Message{Kind: PreVote, ID: epoch.By, Standing: Leads, Promise: epoch, Group: group}})
+		if kept := m.state.ID == id; kept != promises { // without its promise, its file must be an old one
+			t.Errorf("the founder has promised: %t; it keeps its ID: %t", promises, kept)
+		}
+	}
+}
+
+// A new replica has followed the winner of an election, which has lost the next one. As the replica of a replica it would never be a member.
+func TestOnlyAnOrderMakesAReplicaOfAReplica(t *testing.T) {
+	founder, other := Address{"10.0.0.1", 7000}, Address{"10.0.0.2", 7000}
+	for _, ordered := range []bool{true, false} {
+		m := joinFounder(founder, "")
+		s := m.state
+		m.following.turnTo(other, 1)
+		if ordered {
+			carryOut(m, Follow{Master: other})
+		}
+		m.Tick(2, m.view)
+		answer := Message{ID: "other", At: other, Standing: Follows, Master: founder, Promise: s.Promise, Term: s.Term, Group: s.Group}
+		carryOut(m, Answered{Call: m.following.poll, Message: answer})
+		if chained := m.following.master == other; chained != ordered {
+			t.Errorf("ordered: %t; the server follows %s", ordered, m.following.master)
+		}
+	}
+}

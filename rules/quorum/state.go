@@ -145,7 +145,7 @@ type State struct {
 	Ranks       []Term    `json:"ranks,omitempty"`    // which epoch the data of a replication ID have reached: see rank.go
 	Left        Departure `json:"left,omitzero"`      // last group that the server has left
 	Restored    bool      `json:"restored,omitempty"` // the data are a backup, which is to replace those of all members after the next start
-	FounderOnly bool      `json:"lone,omitempty"`     // the server has founded the group, which has never had another member
+	FounderOnly bool      `json:"lone,omitempty"`     // the server has founded the group, which has never had another member or candidate
 	Origin      string    `json:"origin,omitempty"`   // with FounderOnly: replication ID of the data with which the server has started and founded the group
 	Plain       string    `json:"plain,omitempty"`    // ID of the node that this replica in a cluster has last followed, if that had no group
 	AOF         string    `json:"aof,omitempty"`      // name of the server's AOF, by which a server with another port finds this file
