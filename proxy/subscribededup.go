@@ -136,6 +136,16 @@ func (d *dedup) ended(e *backend.Subscriber) {
 	}
 }
 
+// forgetDelivered is called when a master has failed, and all subscribers have been disconnected. Its last messages may never reach the
+// others, and the next subscribers must not miss new ones with the same text. A server that hangs still has its copies to send.
+func (d *dedup) forgetDelivered() {
+	for _, e := range d.channels.ByBackend {
+		if !e.SilentFor(backend.SilenceShort) {
+			stateOf(e).copies.behind = messageLog{}
+		}
+	}
+}
+
 // furthestAhead returns the connection without a gap that has the most messages that were not delivered; nil if none has any.
 func (d *dedup) furthestAhead() (best *backend.Subscriber) {
 	longest := 0

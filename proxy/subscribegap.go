@@ -196,6 +196,9 @@ func (c *channels) endCoverage(e *backend.Subscriber) {
 			stateOf(other).gapless = stateOf(other).carries
 		}
 	}
+	if kept && e.Works && st.carries { // no subscriber of ordinary messages is left
+		c.copies.forgetDelivered()
+	}
 }
 
 // noteReplaced is called when the loop has a new layout, with the masters of the one before. A master that restarts and is replaced at

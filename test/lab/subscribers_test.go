@@ -272,6 +272,9 @@ func TestCutOfTheBusLosesAndRepeatsNoMessage(t *testing.T) {
 	})
 }
 
+// publishPacket is the type of the cluster bus's packets that carry messages.
+const publishPacket = "4"
+
 // The cluster bus has lost a master's last message, which reaches the proxy together with the news of that master's demotion.
 func TestLastMessageOfAFormerMasterIsDelivered(t *testing.T) {
 	Run(t, func(l *Lab) {
@@ -284,11 +287,45 @@ func TestLastMessageOfAFormerMasterIsDelivered(t *testing.T) {
 		p.wantNext(subscriber, "message news first")
 		time.Sleep(3 * time.Second)
 
-		const publishPacket = "4"
 		each(l.Services(Server), func(s *Service) { s.Must("DEBUG", "DROP-CLUSTER-PACKET-FILTER", publishPacket) })
 		old.Must("PUBLISH", "news", "last")
 		successor.Must("CLUSTER", "FAILOVER", "TAKEOVER")
 		p.wantNext(subscriber, "message news last")
+	})
+}
+
+// A master crashes before the others have its last message. A later message with the same text is no copy of that one.
+func TestMessageThatEqualsTheLastOfACrashedMasterIsDelivered(t *testing.T) {
+	runEach(t, []string{"all lack it", "one lacks it"}, func(l *Lab, row string) {
+		p := l.deployProxied("cluster --async, app-proxy", ms, "enable-debug-command yes")
+		crashing, other := p.masterOf("{a}"), p.masterOf("{b}")
+		var subscribers []*client.Conn
+		subscribe := func() {
+			subscribers = nil
+			for range 6 { // some on each event loop
+				subscribers = append(subscribers, p.dial("SUBSCRIBE cache"))
+			}
+		}
+		wantNext := func(want string) {
+			l.T.Helper()
+			for _, subscriber := range subscribers {
+				p.wantNext(subscriber, want)
+			}
+		}
+		lacking := filter(l.Services(Server), func(s *Service) bool { return s == other || row == "all lack it" })
+		subscribe()
+		each(lacking, func(s *Service) { s.Must("DEBUG", "DROP-CLUSTER-PACKET-FILTER", publishPacket) })
+		crashing.Must("PUBLISH", "cache", "flush")
+		wantNext("message cache flush")
+		each(lacking, func(s *Service) { s.Must("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-1") })
+		Kill(crashing)
+		wantNext("closed")
+
+		subscribe()
+		for _, text := range []string{"fill", "flush"} {
+			other.Must("PUBLISH", "cache", text)
+			wantNext("message cache " + text)
+		}
 	})
 }
 
