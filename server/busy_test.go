@@ -15,6 +15,7 @@ const (
 )
 
 // startBusy runs a server whose scripts make clients wait for 5 ms.
+// A test with a long script is not parallel: what other tests allocate meanwhile would count as the script's memory.
 func startBusy(t *testing.T, lines ...string) *servertest.Instance {
 	return servertest.Start(t, append([]string{"busy-reply-threshold 5"}, lines...)...)
 }
@@ -28,7 +29,6 @@ func awaitBusy(t *testing.T, c *servertest.Conn) {
 // A script that never ends makes all clients get BUSY, on its own loop and on others, until SCRIPT KILL
 // ends it, whatever the script does to go on.
 func TestEndlessScriptsCanBeKilled(t *testing.T) {
-	t.Parallel()
 	for name, script := range map[string]string{
 		"loop":      endless,
 		"pcall":     "while true do pcall(function() while true do end end) end",
@@ -79,7 +79,6 @@ func TestEndlessScriptsCanBeKilled(t *testing.T) {
 // A script that has changed data cannot be killed. What it does stays whole: others see nothing before
 // its end, and requests of its client that came meanwhile are answered behind it, in order.
 func TestSlowScriptThatHasWrittenEnds(t *testing.T) {
-	t.Parallel()
 	for _, loops := range []int{1, 2} {
 		s := startBusy(t, fmt.Sprint("io-threads ", loops), "appendonly yes", "appendfsync always")
 		c, other := s.Dial(), s.Dial()
@@ -150,7 +149,6 @@ func TestShutdownDuringASlowScript(t *testing.T) {
 
 // A replica that attaches while a script runs for long gets the changes of the script, all at once.
 func TestReplicaAttachesDuringASlowScript(t *testing.T) {
-	t.Parallel()
 	port := fmt.Sprint(freePort(t))
 	m := startBusy(t, "io-threads 2", "repl-diskless-sync-delay 0", "bind 127.0.0.1", "port "+port)
 	c, other, replica := m.Dial(), m.Dial(), servertest.Start(t).Dial()
@@ -213,7 +211,6 @@ func TestStatsOfASlowFunction(t *testing.T) {
 // An INFO that has been admitted just before a script began on another loop is answered, or gets BUSY: it
 // does not wait for the end of the script.
 func TestInfoBesideAScriptThatBegins(t *testing.T) {
-	t.Parallel()
 	s := startBusy(t, "io-threads 2")
 	c, others := s.Dial(), []*servertest.Conn{s.Dial(), s.Dial(), s.Dial(), s.Dial()}
 	for range 50 {

@@ -69,7 +69,6 @@ func TestScriptsCallLongCommands(t *testing.T) {
 
 // The code of a library that never ends is stopped when the library is loaded.
 func TestLibraryThatNeverEndsIsRefused(t *testing.T) {
-	t.Parallel()
 	c := servertest.Start(t).Dial()
 	const ends = "#!lua name=a\nredis.register_function('f', function() return 1 end)"
 	for _, before := range []string{"", "return 1"} {

@@ -60,7 +60,6 @@ func TestDebuggedScriptsOutliveTheirClients(t *testing.T) {
 // script. The copy is gone at the end, as Start checks.
 func TestDebuggedScriptsWorkOnACopy(t *testing.T) {
 	need.Long(t)
-	t.Parallel()
 	s := servertest.Start(t)
 	other := s.Dial()
 	other.Want("+OK", "SET", "old", "x")
