@@ -175,6 +175,7 @@ func TestWritesOfClientsThatLeftAreDone(t *testing.T) {
 	c := s.Dial()
 	for i := range rounds {
 		gone := s.Dial()
+		gone.Want("+PONG", "PING") // from now on it counts in connected_clients
 		c.Send("HGETALL", "h")
 		gone.Send("HSET", "h", fmt.Sprint("left", i), "v")
 		gone.Close()
