@@ -146,6 +146,8 @@ var admissionRules = [...]admissionRule{
 	{starting, unconfirmed, usesData, quorumExempt | facts(loading), rejectNoQuorum},
 	{starting, quorumLost, sentinelPing, quorumExempt | facts(loading), rejectNoQuorum},
 	{starting, undecided, usesData, quorumExempt | facts(loading), mustWait},
+	// A demoted cluster node can send the message as soon as its slots have a new owner.
+	{starting, undecided, facts(replica) | fromFormer | publishes, quorumExempt | facts(loading), mustWait},
 
 	// A recovering master is a replica for a while, which its clients are not to see.
 	{starting, recovering, facts(frozen) | heldByPause, fromSubscriber, mustWait},
