@@ -99,11 +99,15 @@ func (sl *subscriberLimit) checkAll() {
 
 var limitRequest = []string{"CONFIG", "GET", "client-output-buffer-limit"}
 
-// query sends limitRequest to a server; done is that of Backend.Query. Where the pool's user has ACL DRYRUN, it asks for the permission
-// first, since a denial would enter the server's ACL LOG.
+// query sends limitRequest to a server; done is that of Backend.Query. A denial would enter the server's ACL LOG, so it first finds out
+// whether the pool's user has the permission: from the pool's users, or by ACL DRYRUN.
 func (sl *subscriberLimit) query(p *backend.Backend, done func(reply []byte)) {
 	send := func(words []string, done func(reply []byte)) {
 		p.Query(backend.Kind{Proto: 2}, resp.AppendCommandStrings(nil, words...), 1, done)
+	}
+	if sl.isForbidden() {
+		done(wire.Line("-NOPERM"))
+		return
 	}
 	o := sl.loopPool.layout.options
 	if !o.Clients.ServerUsers {
@@ -117,6 +121,19 @@ func (sl *subscriberLimit) query(p *backend.Backend, done func(reply []byte)) {
 			send(limitRequest, done)
 		}
 	})
+}
+
+// isForbidden reports whether the pool's users include the one that it is at the servers, as on an application host, and deny it
+// limitRequest. Their user default says nothing about that of the servers.
+func (sl *subscriberLimit) isForbidden() bool {
+	l := sl.loopPool.layout
+	access := &l.options.Access
+	if l.users == nil || l.options.Clients.ServerUsers || cmp.Or(access.User, acl.DefaultName) == acl.DefaultName {
+		return false
+	}
+	own := l.users.Login([]byte(access.User), []byte(access.Password))
+	configGet := sl.loopPool.loop.proxy.commands.Find(wire.Words(limitRequest...))
+	return own != nil && configGet != nil && !own.Rules().Passes(configGet.ID, nil)
 }
 
 // ask asks all masters for the limit, since any of them may hang. The first answer counts.

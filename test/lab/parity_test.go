@@ -43,7 +43,7 @@ var routes = []route{
 const heldBytesMax = 8 * mB
 
 // paritySample has the rows that always run.
-var paritySample = []string{"sentinel/large value/steady", "proxy/scripts/failovers"}
+var paritySample = []string{"sentinel/large value/steady", "proxy/scripts/failovers", "proxy/many messages/steady", "cluster/scripts/failovers"}
 
 func TestSyncHarmsNoApplication(t *testing.T) {
 	sampled := 0
