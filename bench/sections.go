@@ -52,7 +52,7 @@ var sections = []section{
 	{"migration", 65, true, slotMigration},
 	{"manager", 110, true, clusterManager},
 	{"many-nodes", 270, true, manyNodes},
-	{"verify", 90, true, verification},
+	{"verify", 200, true, verification},
 	{"proxy", 55, true, proxySpeed},
 	{"plain-port", 25, true, plainPort},
 	{"sync", 60, true, synchronous},
